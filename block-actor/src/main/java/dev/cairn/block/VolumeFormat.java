@@ -8,8 +8,10 @@ import java.lang.foreign.Arena;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
+import java.util.function.Predicate;
 
 /// Makes a volume: checks that two devices may be used, and labels them. The rest of a volume begins in the server's
 /// journal, so nothing else is written here. All checks of both devices come before the first write to either.
@@ -26,6 +28,12 @@ public final class VolumeFormat {
 
     /// @throws IOException when refused, or when a device failed. The message is one line and says what to do
     public static Formatted format(FormatRequest request) throws IOException {
+        return format(request, _ -> true);
+    }
+
+    /// @param goesOn is asked after the checks, with a sentence for each thing that would be destroyed. If it says no, nothing is
+    ///               written, and the result has the fsid 0
+    public static Formatted format(FormatRequest request, Predicate<List<String>> goesOn) throws IOException {
         var slots = slots(request);
         VolumeDevices.refuseSame(request.metaPath(), request.dataPath());
         try (var meta = open(request.metaPath(), Role.METADATA); var data = open(request.dataPath(), Role.DATA)) {
@@ -41,7 +49,21 @@ public final class VolumeFormat {
             checkZones(request.dataAllocZoneBlocks(), dataBlocks);
             boolean eraseMeta = checkContent(meta, request.force());
             boolean eraseData = checkContent(data, request.force());
+            var destroyed = new ArrayList<String>();
+            for (var file : List.of(meta, data)) {
+                Signatures.find(file).ifPresent(found -> destroyed.add(file.name() + " carries " + found));
+                if (LabelArea.present(file)) destroyed.add(file.name() + " carries " + volumeOn(file));
+            }
+            if (!goesOn.test(destroyed)) return new Formatted(0, metaBlocks, dataBlocks, slots.all(), metadataCopies(request, metaBlocks));
             return write(meta, metaBlocks, eraseMeta, data, dataBlocks, eraseData, slots, request);
+        }
+    }
+
+    private static String volumeOn(LocalDevice file) {
+        try {
+            return "a part of volume " + LabelArea.read(file).fsidText();
+        } catch (DeviceException e) {
+            return "a Cairn label that cannot be read (" + e.getMessage() + ")";
         }
     }
 

@@ -53,6 +53,20 @@ class DeviceCommandsTest {
 
             assertThat(TestVolume.cairn(RecoveryPage.words("cairn device list DIR", dir)).orFail().out()).contains(first.toString());
             var third = scratch.file("third", 1 << 30);
+            var small = scratch.file("small", 128 << 20);
+            long blank = Scratch.checksum(small);
+            TestVolume.shell("cd '%s' && fallocate -l 200M large && sync large".formatted(dir)).orFail();
+            Scratch.refused(cairn("device", "replace", first, small, dir), "would not fit");
+            Files.delete(dir.resolve("large"));
+            Scratch.refused(cairn("device", "replace", "--dry-run", first, second, dir), "is a disk of this node already");
+            Scratch.refused(cairn("copies", "--rate", "50", dir), "give a unit");
+            cairn("device", "add", "--dry-run", small, dir).orFail();
+            cairn("mkfs", "--dry-run", "-A", "-Q", "0,127.0.0.1", third, small).orFail();
+            assertThat(cairn("device", "replace", "--dry-run", first, third, dir).orFail().out()).contains("Device 0 is " + first);
+            assertThat(cairn("copies", "--dry-run", "--data", "1", dir).orFail().out()).contains("from 2 to 1");
+            assertThat(Scratch.checksum(small)).isEqualTo(blank);
+            assertThat(list().getDevicesList()).extracting(ClusterDevice::getState).containsExactly("in", "in");
+
             var replaced = TestVolume.cairn(RecoveryPage.words("cairn device replace NR DISK DIR", first, third, dir)).orFail();
             assertThat(replaced.out()).contains("the rest fits; data has 2 copies", "no longer uses device 0", "any one device");
             assertThat(TestVolume.cairn(RecoveryPage.words("cairn device remove NR DIR", 2, dir)).orFail().out())

@@ -75,6 +75,7 @@ class JoinTest {
         c.join(b.invite(), "--device", blank).orFail();
         write(c, "three");
         b.awaitSurvivesOneMachine();
+        aRetirementIsTakenBack(b);
 
         a.destroy();
         hasEverything(b);
@@ -90,9 +91,25 @@ class JoinTest {
         hasEverything(d);
         d.cairn("check", d.mount).orFail();
 
+        refused(c.cairn("retire", c.mount), "is out", "retire --node " + dead);
+        refused(c.cairn("retire", "--force", c.mount), "would stand still");
+        refused(c.cairn("retire", "--cancel", c.mount), "no removal");
         assertThat(d.cairn("retire", "--node", dead, d.mount).orFail().out()).contains("no longer uses devices", "Slot 1 is removed");
         refused(d.cairn("retire", "--node", "nobody", d.mount), "no node nobody");
         hasEverything(c);
+    }
+
+    private static void aRetirementIsTakenBack(Machine machine) {
+        assertThat(machine.cairn("retire", "--dry-run", machine.mount).orFail().out()).contains("this machine", "the rest fits");
+        refused(machine.cairn("retire", "--cancel", machine.mount), "no removal");
+        // The removal must not end before it is cancelled.
+        machine.cairn("copies", "--rate", "1K", machine.mount).orFail();
+        var retiring = CompletableFuture.supplyAsync(() -> machine.cairn("retire", machine.mount));
+        Scratch.eventually(() -> assertThat(machine.cairn("copies", machine.mount).out()).contains("device remove --cancel"));
+        assertThat(machine.cairn("retire", "--cancel", machine.mount).orFail().out()).contains("keeps device");
+        assertThat(retiring.join().err()).contains("has been cancelled");
+        assertThat(machine.cairn("copies", "--rate", "0", machine.mount).orFail().out()).doesNotContain("removing");
+        machine.awaitSurvivesOneMachine();
     }
 
     @Test

@@ -24,6 +24,7 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 
 /// Admin requests that change the volume, or wait for an archive.
 final class AdminOrders {
@@ -80,40 +81,63 @@ final class AdminOrders {
         reply.getForgetNamesBuilder().setThrough(through).setMore(more);
     }
 
-    private static void inParts(AdminCall call, OperationKind kind, long length, Part part) {
+    private static void inParts(AdminCall call, OperationKind kind, long length, boolean dryRun, Part part) {
         long done = 0;
         do {
             long from = done;
-            done += call.run(kind, tx -> part.run(tx, from));
+            done += dryRun ? runAndUndo(call, kind, part, from) : call.run(kind, tx -> part.run(tx, from));
         } while (done < length);
     }
 
+    /// A failure undoes the operation, so a dry run meets exactly the checks of the real one.
+    private static long runAndUndo(AdminCall call, OperationKind kind, Part part, long from) {
+        var bytes = new AtomicLong();
+        try {
+            call.apply(kind, tx -> {
+                bytes.set(part.run(tx, from));
+                // A part without bytes only goes on with an earlier truncation, which would never end if it were undone.
+                if (bytes.get() > 0) throw Errno.ECANCELED.failure();
+            });
+        } catch (Errno.Failure e) {
+            if (e.errno() != Errno.ECANCELED) throw e;
+        }
+        return bytes.get();
+    }
+
     static void release(AdminCall call, AdminReply.Builder reply) {
-        var release = call.asked.getRelease();
-        inParts(call, OperationKind.RELEASE, release.getLength(), (tx, done) -> Archive.release(tx, call.ino(), release.getDataVersion(),
-                release.getOffset() + done, release.getLength() - done, release.getKeepPreallocated()));
+        boolean dryRun = call.asked.hasTryRelease();
+        var release = dryRun ? call.asked.getTryRelease() : call.asked.getRelease();
+        // An empty range at the file's end frees preallocated blocks, and would not be undone.
+        boolean keepsPreallocated = dryRun || release.getKeepPreallocated();
+        inParts(call, OperationKind.RELEASE, release.getLength(), dryRun, (tx, done) -> Archive.release(tx, call.ino(),
+                release.getDataVersion(), release.getOffset() + done, release.getLength() - done, keepsPreallocated));
     }
 
     static void punchOffline(AdminCall call, AdminReply.Builder reply) {
-        var punch = call.asked.getPunchOffline();
-        inParts(call, OperationKind.PUNCH_OFFLINE, punch.getLength(), (tx, done) ->
-                Archive.punch(tx, call.ino(), punch.getDataVersion(), punch.getOffset() + done, punch.getLength() - done));
+        boolean dryRun = call.asked.hasTryPunchOffline();
+        var punch = dryRun ? call.asked.getTryPunchOffline() : call.asked.getPunchOffline();
+        Part part = (tx, done) -> Archive.punch(tx, call.ino(), punch.getDataVersion(), punch.getOffset() + done, punch.getLength() - done);
+        // Each part checks only its own extents, and a late refusal must not leave the first ones punched.
+        inParts(call, OperationKind.PUNCH_OFFLINE, punch.getLength(), true, part);
+        if (!dryRun) inParts(call, OperationKind.PUNCH_OFFLINE, punch.getLength(), false, part);
     }
 
     /// With a version, the blocks take the place of offline ones: they are staged.
     static void moveBlocks(AdminCall call, AdminReply.Builder reply) {
-        var move = call.asked.getMoveBlocks();
+        boolean dryRun = call.asked.hasTryMoveBlocks();
+        var move = dryRun ? call.asked.getTryMoveBlocks() : call.asked.getMoveBlocks();
         long source = move.getFromIno();
         long length = move.getLength();
         boolean stages = move.getDataVersion() != 0;
         // A write of the source that is under way would go on in the blocks when they are another file's.
         call.request.enterGateAlone(source);
-        inParts(call, stages ? OperationKind.STAGE : OperationKind.MOVE_BLOCKS, length, (tx, done) -> {
+        inParts(call, stages ? OperationKind.STAGE : OperationKind.MOVE_BLOCKS, length, dryRun, (tx, done) -> {
             long from = move.getFromOffset() + done;
             long to = move.getOffset() + done;
             return stages ? Archive.stage(tx, source, from, call.ino(), to, length - done, move.getDataVersion(), Time.now())
                     : Archive.move(tx, source, from, call.ino(), to, length - done, Time.now());
         });
+        if (dryRun) return;
         if (call.request.calls.known.mayHavePages(source)) call.request.dropPages(source, move.getFromOffset(), length);
         // The kernel has no pages of offline blocks, but a reader may wait there with a page locked.
         if (stages) return;

@@ -52,9 +52,9 @@ final class AdminTable {
             case SET_RETENTION -> new Row(ORDER, ROOT, AdminOrders::setRetention);
             case FORGET_NAMES -> new Row(ORDER, OPERATOR, AdminOrders::forgetNames);
 
-            case RELEASE -> new Row(ARCHIVE, OPERATOR, AdminOrders::release);
-            case MOVE_BLOCKS -> new Row(ARCHIVE, OPERATOR, AdminOrders::moveBlocks);
-            case PUNCH_OFFLINE -> new Row(ARCHIVE, OPERATOR, AdminOrders::punchOffline);
+            case RELEASE, TRY_RELEASE -> new Row(ARCHIVE, OPERATOR, AdminOrders::release);
+            case MOVE_BLOCKS, TRY_MOVE_BLOCKS -> new Row(ARCHIVE, OPERATOR, AdminOrders::moveBlocks);
+            case PUNCH_OFFLINE, TRY_PUNCH_OFFLINE -> new Row(ARCHIVE, OPERATOR, AdminOrders::punchOffline);
             case PREPARE_STAGE -> new Row(ARCHIVE, OPERATOR, AdminOrders::prepareStage);
             case RESTORE -> new Row(ARCHIVE, OPERATOR, AdminOrders::restore);
             case WRITE_NOTES -> new Row(ARCHIVE, OPERATOR, AdminOrders::writeNotes);

@@ -179,6 +179,12 @@ final class CopySteps {
         } else {
             run.note("removes", small.getFirst().getNr());
             doneIfItFits(run, machine.cairn("device", "remove", "--no-wait", small.getFirst().getNr(), machine.mount));
+            if (run.random.nextBoolean()) {
+                run.note("cancels");
+                var cancelled = machine.cairn("device", "remove", "--cancel", small.getFirst().getNr(), machine.mount);
+                // The removal may have been refused, or may have ended.
+                assertThat(cancelled.out() + cancelled.err()).containsAnyOf("The volume keeps", "no removal of", "has no device");
+            }
         }
     }
 

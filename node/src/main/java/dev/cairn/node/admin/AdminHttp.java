@@ -25,6 +25,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -47,6 +48,7 @@ import org.slf4j.LoggerFactory;
 ///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade, /invite?seconds=N, /disks[?add=PATH],
 ///     /copies?do=list[&usage=true], /copies?do=set[&data=N][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
 ///     /copies?do=set&metadata_on=auto|any|NR,..., /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
+///     /copies?do=cancel&device=NR,..., /copies?do=try-set&..., /copies?do=try-replace&device=NR,...&node=NODE&bytes=BYTES[&force=true],
 ///     /secret[?without=NODE,...][&dry_run=true], /restart[?force=true]
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
@@ -209,11 +211,15 @@ public final class AdminHttp implements AutoCloseable {
 
     private ClusterCopies copies(Map<String, String> query) throws IOException {
         var orders = node.copyOrders();
-        return switch (query.getOrDefault("do", "")) {
+        var action = query.getOrDefault("do", "");
+        // A new dry run needs an action of its own: an older node would ignore a flag, and carry the order out.
+        return switch (action) {
             case "list" -> orders.list(flag(query, "usage"));
-            case "remove" -> orders.remove(Stream.of(query.getOrDefault("device", "").split(",")).map(Integer::valueOf).toList(),
-                    flag(query, "force"), flag(query, "dry_run"));
-            case "set" -> orders.setPolicy(policy -> {
+            case "remove" -> orders.remove(devices(query), flag(query, "force"), flag(query, "dry_run"));
+            case "cancel" -> orders.cancel(devices(query));
+            case "try-replace" -> orders.tryReplace(devices(query), query.getOrDefault("node", ""), bytes(query, "bytes").orElse(0),
+                    flag(query, "force"));
+            case "set", "try-set" -> orders.setPolicy(policy -> {
                 Optional.ofNullable(query.get("data")).map(Integer::valueOf).ifPresent(policy::setDataCopies);
                 Optional.ofNullable(query.get("metadata")).map(Integer::valueOf).ifPresent(policy::setMetadataCopies);
                 Optional.ofNullable(query.get("rebuild_after")).map(Integer::valueOf).ifPresent(policy::setRebuildAfterSeconds);
@@ -221,9 +227,13 @@ public final class AdminHttp implements AutoCloseable {
                 bytes(query, "rate").ifPresent(policy::setRepairBytesPerSecond);
                 Optional.ofNullable(query.get("metadata_on")).ifPresent(where -> CopyOrders.placeMetadata(policy, where));
                 return policy;
-            }, flag(query, "force"));
-            default -> throw new IllegalArgumentException("want do=list, set or remove");
+            }, flag(query, "force"), action.equals("try-set"));
+            default -> throw new IllegalArgumentException("want do=list, set, remove, cancel, try-set or try-replace");
         };
+    }
+
+    private static List<Integer> devices(Map<String, String> query) {
+        return Stream.of(query.getOrDefault("device", "").split(",")).map(Integer::valueOf).toList();
     }
 
     private VolumeOrders orders() {

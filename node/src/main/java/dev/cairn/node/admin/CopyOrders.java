@@ -1,11 +1,15 @@
 package dev.cairn.node.admin;
 
+import com.google.protobuf.ByteString;
+import dev.cairn.block.Disk;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.journal.JournalArea;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.locks.LockSupport;
@@ -63,9 +67,9 @@ public record CopyOrders(LocalVolume volume, Function<CopiesReport, ClusterCopie
         return view.apply(ask(ManageCopies.newBuilder().setWantsUsage(withUsage)));
     }
 
-    ClusterCopies setPolicy(UnaryOperator<CopyPolicy.Builder> change, boolean force) {
+    ClusterCopies setPolicy(UnaryOperator<CopyPolicy.Builder> change, boolean force, boolean dryRun) {
         var policy = change.apply(ask(ManageCopies.newBuilder()).getPolicy().toBuilder());
-        return view.apply(ask(ManageCopies.newBuilder().setPolicy(policy).setForce(force)));
+        return view.apply(ask(ManageCopies.newBuilder().setPolicy(policy).setForce(force).setDryRun(dryRun)));
     }
 
     ClusterCopies remove(List<Integer> numbers, boolean force, boolean dryRun) {
@@ -74,5 +78,22 @@ public record CopyOrders(LocalVolume volume, Function<CopiesReport, ClusterCopie
             LOG.info("the operator removes the devices {}{}", numbers, force ? " by force" : "");
         }
         return view.apply(report).toBuilder().addAllRemoved(numbers).build();
+    }
+
+    /// A dry run of a removal after the node has got one more disk.
+    ClusterCopies tryReplace(List<Integer> numbers, String node, long diskBytes, boolean force) {
+        var disk = JournalArea.ofDisk(diskBytes).reserve(VolumeDevice.newBuilder().setUuid(ByteString.copyFromUtf8("dry run"))
+                .setNodeId(node).setFirstByte(Disk.FIRST_BYTE));
+        return view.apply(ask(ManageCopies.newBuilder().addAdd(disk).addAllRemove(numbers).setForce(force).setDryRun(true)));
+    }
+
+    ClusterCopies cancel(List<Integer> numbers) {
+        var report = ask(ManageCopies.newBuilder().addAllCancel(numbers));
+        if (report.getDevicesList().stream().map(CopiesReport.Device::getDevice)
+                .anyMatch(device -> device.getRemoving() && numbers.contains(device.getNr()))) {
+            throw new QuorumException("the server's version cannot cancel a removal; upgrade all machines, and repeat this command");
+        }
+        LOG.info("the operator cancels the removal of the devices {}", numbers);
+        return view.apply(report);
     }
 }

@@ -60,6 +60,13 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
         return ask(file, request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
     }
 
+    /// Empty if the inode is gone.
+    public final Optional<StatMoreReply> statMore(Path mount, long ino) {
+        var reply = call(mount, request(request -> request.setIno(ino).setStatMore(StatMore.getDefaultInstance())));
+        boolean gone = reply.getErrno() == Errno.ESTALE.number() || reply.getErrno() == Errno.ENOENT.number();
+        return gone ? Optional.empty() : Optional.of(checked(mount, reply).getStatMore());
+    }
+
     public final StatVolumeReply statVolume(Path mount) {
         return ask(mount, request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume();
     }
@@ -115,15 +122,17 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
     }
 
     private AdminReply ask(Path path, AdminRequest request) {
+        return checked(path, call(path, request));
+    }
+
+    private AdminReply call(Path path, AdminRequest request) {
         subject = path;
         stat(path);
-        AdminReply reply;
         try {
-            reply = environment().volume().call(path, request);
+            return environment().volume().call(path, request);
         } catch (IOException e) {
             throw new CommandFailure(path + " is not on a mounted Cairn volume (" + e.getMessage() + "); 'cairn status' shows what is mounted", e);
         }
-        return checked(path, reply);
     }
 
     public final AdminReply checked(Path path, AdminReply reply) {

@@ -6,6 +6,7 @@ import java.time.LocalDateTime;
 import java.time.ZoneOffset;
 import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Optional;
 
 /// The kinds of scheduled snapshots. A name has the hour at which its period begins in UTC, in one form for all kinds, because Samba
@@ -35,6 +36,12 @@ public enum SnapshotPeriod {
             case DAILY -> schedule.getDaily();
             case MONTHLY -> schedule.getMonthly();
         };
+    }
+
+    /// The snapshots of this kind beyond the schedule's count. Both lists begin with the oldest.
+    public List<SnapshotInfo> expired(List<SnapshotInfo> snapshots, SnapshotSchedule schedule) {
+        var made = snapshots.stream().filter(info -> of(info).orElse(null) == this).toList();
+        return made.subList(0, Math.max(0, made.size() - kept(schedule)));
     }
 
     /// The name of the snapshot for the period that has this time.

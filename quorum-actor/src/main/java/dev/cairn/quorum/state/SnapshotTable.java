@@ -17,6 +17,8 @@ import java.util.stream.Stream;
 
 /// The volume's snapshots and their schedule: a part of [ServerState], changed only by its events.
 public final class SnapshotTable {
+    private static final int SCHEDULED_MAX = 200;
+
     private record Row(SnapshotInfo info, Manifest manifest) {}
 
     private final SpacePools pools;
@@ -56,6 +58,21 @@ public final class SnapshotTable {
         rows.put(lastNr, new Row(info, manifest));
         SnapshotPeriod.of(info).ifPresent(deleted::remove);
         pools.createSnapshot();
+    }
+
+    /// Why an operator cannot delete the snapshot.
+    public static Optional<String> againstDeleting(String name, Optional<SnapshotInfo> found, boolean force, boolean compliance,
+            long nowSeconds) {
+        if (found.isEmpty()) return Optional.of("there is no snapshot " + name + ": 'cairn snapshot list DIR' shows them");
+        if (found.get().getRetainedUntil() <= nowSeconds || (force && !compliance)) return Optional.empty();
+        return Optional.of("snapshot " + name + " is retained: "
+                + (compliance ? "wait for the date that 'cairn snapshot list DIR' shows" : "--force deletes it anyway"));
+    }
+
+    public static Optional<String> againstSchedule(SnapshotSchedule wanted) {
+        long count = Stream.of(SnapshotPeriod.values()).mapToLong(period -> Integer.toUnsignedLong(period.kept(wanted))).sum();
+        return count <= SCHEDULED_MAX ? Optional.empty()
+                : Optional.of("a schedule keeps between 0 and " + SCHEDULED_MAX + " snapshots in all");
     }
 
     void delete(int nr) {

@@ -13,7 +13,7 @@ import picocli.CommandLine.Parameters;
         description = {"Moves blocks from one file to a hole of another, without copying them.", "",
             "FROM gets a hole in their place, and TO grows if needed. Offsets are whole blocks of 4K, and so is the length unless it",
             "goes up to the end of FROM."})
-final class MoveBlocksCommand extends ArchiveCommand {
+final class MoveBlocksCommand extends RangeCommand {
     @Option(names = {"-f", "--from-offset"}, required = true, paramLabel = "SIZE", description = "Where the blocks are in FROM.")
     String fromOffset;
 
@@ -36,7 +36,9 @@ final class MoveBlocksCommand extends ArchiveCommand {
         if (source.errno() != 0) throw new CommandFailure(from + ": " + Libc.reason(source.errno()));
         var target = Libc.stat(FileNames.text(path));
         if (target.errno() == 0 && target.stat().device() != source.stat().device()) throw new CommandFailure(from + " and " + to + " are on two file systems");
-        ask(path, request -> request.setMoveBlocks(MoveBlocks.newBuilder().setFromIno(source.stat().inode()).setFromOffset(size("-f", fromOffset))
-                .setOffset(size("-t", toOffset)).setLength(size("-l", length))));
+        var move = MoveBlocks.newBuilder().setFromIno(source.stat().inode()).setFromOffset(size("-f", fromOffset))
+                .setOffset(size("-t", toOffset)).setLength(size("-l", length));
+        carryOut(path, "taking %d bytes of %s, which gets a hole from byte %d on".formatted(move.getLength(), from, move.getFromOffset()),
+                request -> request.setTryMoveBlocks(move), request -> request.setMoveBlocks(move));
     }
 }

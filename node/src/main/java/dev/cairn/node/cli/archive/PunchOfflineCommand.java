@@ -10,7 +10,7 @@ import picocli.CommandLine.Parameters;
         description = {"Turns offline blocks of a file into holes, which read as zeros.", "",
             "Use it for files that were restored offline and are sparse in the archive. Online blocks stay as they are.",
             "The file gets a new data_version if the volume knows its SHA-256 or a tier has a copy."})
-final class PunchOfflineCommand extends ArchiveCommand {
+final class PunchOfflineCommand extends RangeCommand {
     @Option(names = {"-V", "--data-version"}, required = true, paramLabel = "VERSION", description = "The data_version of the offline contents.")
     long version;
 
@@ -26,6 +26,7 @@ final class PunchOfflineCommand extends ArchiveCommand {
     @Override
     public void run() {
         var punch = PunchOffline.newBuilder().setOffset(size("-o", offset)).setLength(size("-l", length)).setDataVersion(version);
-        ask(environment().absolute(file), request -> request.setPunchOffline(punch));
+        carryOut(environment().absolute(file), "turning %d bytes from byte %d on into zeros".formatted(punch.getLength(), punch.getOffset()),
+                request -> request.setTryPunchOffline(punch), request -> request.setPunchOffline(punch));
     }
 }

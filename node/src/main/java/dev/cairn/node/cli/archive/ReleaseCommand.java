@@ -13,7 +13,7 @@ import picocli.CommandLine.Parameters;
             "The file keeps its size, times and names, and is offline: a reader waits until it has been staged.",
             "A file that no longer has the given data_version is refused. Cairn cannot check that",
             "your archive has the contents: if it does not, they are lost."})
-final class ReleaseCommand extends ArchiveCommand {
+final class ReleaseCommand extends RangeCommand {
     @Option(names = {"-V", "--data-version"}, required = true, paramLabel = "VERSION", description = "The data_version of the archived contents, as 'cairn stat' shows it.")
     long version;
 
@@ -31,7 +31,9 @@ final class ReleaseCommand extends ArchiveCommand {
         var path = environment().absolute(file);
         long from = size("-o", offset);
         long bytes = length != null ? size("-l", length) : Math.max(0, Math.ceilDiv(bytesOf(path), BLOCK) * BLOCK - from);
-        ask(path, request -> request.setRelease(Release.newBuilder().setOffset(from).setLength(bytes).setDataVersion(version)));
+        var release = Release.newBuilder().setOffset(from).setLength(bytes).setDataVersion(version);
+        carryOut(path, "releasing %d bytes from byte %d on, which only the archive has afterwards".formatted(bytes, from),
+                request -> request.setTryRelease(release), request -> request.setRelease(release));
     }
 
     private static long bytesOf(Path path) {

@@ -1,6 +1,8 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.DryRun;
+import dev.cairn.node.cli.Progress;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.Change;
 import dev.cairn.proto.ForgetNames;
@@ -11,6 +13,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Locale;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -33,8 +36,11 @@ final class ChangesCommand extends VolumeCommand.AtPath {
     @Option(names = "--follow", description = "Keep running and print new changes.")
     boolean follow;
 
-    @Option(names = "--forget", description = "Discard the volume's record of past deletions, and print nothing.")
+    @Option(names = "--forget", description = "Discard the volume's record of past deletions.")
     boolean forget;
+
+    @Mixin
+    DryRun dryRun;
 
     @Parameters(index = "0", arity = "0..1", paramLabel = "DIR", description = "Report only changes below this directory. Default: the whole volume; see --path.")
     Path dir;
@@ -66,6 +72,11 @@ final class ChangesCommand extends VolumeCommand.AtPath {
         cursor = parsed(() -> Cursor.parse(since), _ -> "'" + since + "' is not the 'seq' of a line");
         var mount = mount(dir);
         if (forget) {
+            if (cursor.since != 0) throw usage("--forget discards the whole record, and not only a part; leave out --since");
+            statVolume(mount);
+            if (dryRun.wanted || Progress.personWatches())
+                print("The whole volume forgets its past deletions, so each reader of the changes that is behind has to start again.");
+            if (dryRun.stops(this)) return;
             eachPage(mount, request -> request.setForgetNames(ForgetNames.getDefaultInstance()), _ -> {});
             return;
         }

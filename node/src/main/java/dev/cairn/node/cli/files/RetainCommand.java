@@ -3,6 +3,7 @@ package dev.cairn.node.cli.files;
 import dev.cairn.filesystem.S3Gateway;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.SetRetention;
 import dev.cairn.proto.StatMoreReply;
@@ -17,6 +18,9 @@ import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeParseException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.LongSummaryStatistics;
+import java.util.stream.LongStream;
+import java.util.stream.Stream;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -58,11 +62,30 @@ final class RetainCommand extends VolumeCommand.Printing {
             return;
         }
         long until = what.end ? 0 : seconds(this, what.until);
+        // A wrong name or a refusal must not leave the first files changed.
         for (var file : files) {
             var at = environment().absolute(file);
-            if (recursive) FilesBelow.change(at, this::isExempt, (path, inos) -> set(path, until, inos));
-            else set(at, until, List.of());
+            boolean compliance = statVolume(at).getCompliance();
+            if (what.end && !compliance) continue;
+            var shortened = new LongSummaryStatistics();
+            forEach(at, (path, inos) -> retainedUntil(path, inos).filter(end -> end > until).forEach(shortened));
+            if (shortened.getCount() == 0) continue;
+            if (compliance) throw new CommandFailure(at + ": " + reason(Errno.EPERM));
+            progress().warn("%s: this shortens %d of its retentions; the longest was until %s"
+                    .formatted(at, shortened.getCount(), date(shortened.getMax())));
         }
+        for (var file : files) forEach(environment().absolute(file), (path, inos) -> set(path, until, inos));
+    }
+
+    private void forEach(Path at, FilesBelow.Change change) throws IOException {
+        if (recursive) FilesBelow.change(at, this::isExempt, change);
+        else change.make(at, List.of());
+    }
+
+    /// The ends of the retentions that hold now. A file that has been deleted meanwhile has none.
+    private LongStream retainedUntil(Path at, List<Long> inos) {
+        return (inos.isEmpty() ? Stream.of(statMore(at)) : inos.stream().flatMap(ino -> statMore(at, ino).stream()))
+                .filter(stat -> stat.getRetained() != 0).mapToLong(StatMoreReply::getRetainedUntil);
     }
 
     private boolean isExempt(Path dir) {

@@ -3,16 +3,21 @@ package dev.cairn.node.cli.files;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.SpaceReport;
+import dev.cairn.quorum.state.SnapshotPeriod;
+import dev.cairn.quorum.state.SnapshotTable;
 import dev.cairn.text.Bytes;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.ArrayList;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -43,6 +48,11 @@ final class SnapshotCommand extends Cairn.Subcommand {
 
     private static void printCaveat(VolumeCommand command, SnapshotInfo info) {
         if (!info.getCaveat().isEmpty()) command.print("%s may not be exactly one moment: %s", info.getName(), info.getCaveat());
+    }
+
+    private static void announceDeletion(VolumeCommand command, SnapshotInfo info) {
+        command.print("deleting %s of %s, which alone has %s of data", info.getName(), RetainCommand.date(info.getCreatedSeconds()),
+                Bytes.human(info.getUniqueDataBlocks() * SpacePools.DATA_BLOCK_BYTES));
     }
 
     private static String describe(SnapshotSchedule schedule) {
@@ -80,8 +90,21 @@ final class SnapshotCommand extends Cairn.Subcommand {
         @Option(names = "--force", description = "Delete it although it is retained. A volume made with --compliance refuses.")
         boolean force;
 
+        @Mixin
+        DryRun dryRun;
+
         @Override
         public void run() {
+            var named = snapshots(mount()).getSnapshotsList().stream().filter(one -> one.getName().equals(name)).findFirst();
+            var refusal = SnapshotTable.againstDeleting(name, named, force, statVolume(mount()).getCompliance(),
+                    Instant.now().getEpochSecond());
+            // In a real run the server refuses, by its own clock.
+            if (refusal.isPresent() && dryRun.wanted) throw new CommandFailure(refusal.get());
+            if (refusal.isEmpty() && !json) announceDeletion(this, named.orElseThrow());
+            if (dryRun.stops(this)) {
+                if (json) json(named.orElseThrow());
+                return;
+            }
             var deleted = change(this, mount(),
                     ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name).setForce(force)))
                     .getSnapshot();
@@ -132,14 +155,25 @@ final class SnapshotCommand extends Cairn.Subcommand {
         @Option(names = "--monthly", paramLabel = "N", description = "Keep this many monthly snapshots.")
         Integer monthly;
 
+        @Mixin
+        DryRun dryRun;
+
         @Override
         public void run() {
-            var before = snapshots(mount()).getSchedule();
+            var all = snapshots(mount());
+            var before = all.getSchedule();
             var wanted = before.toBuilder();
             if (hourly != null) wanted.setHourly(hourly);
             if (daily != null) wanted.setDaily(daily);
             if (monthly != null) wanted.setMonthly(monthly);
-            if (!wanted.build().equals(before)) change(this, mount(), ChangeSnapshots.newBuilder().setSchedule(wanted));
+            var refusal = SnapshotTable.againstSchedule(wanted.build());
+            if (refusal.isPresent()) throw new CommandFailure(refusal.get());
+            for (var period : SnapshotPeriod.values()) {
+                if (!json) period.expired(all.getSnapshotsList(), wanted.build()).forEach(one -> announceDeletion(this, one));
+            }
+            if (!dryRun.stops(this) && !wanted.build().equals(before)) {
+                change(this, mount(), ChangeSnapshots.newBuilder().setSchedule(wanted));
+            }
             if (json) json(wanted);
             else print("%s", describe(wanted.build()));
         }

@@ -1,6 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.chunks.Spread;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.DryRun;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.text.Ages;
@@ -8,8 +11,10 @@ import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.function.BiConsumer;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -19,6 +24,7 @@ import picocli.CommandLine.Parameters;
         "See docs/operations/disks.md."})
 final class CopiesCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofMinutes(2);
+    private static final long RATE_MIN_BYTES_PER_SECOND = 1024;
 
     @Option(names = "--data", paramLabel = "N", description = "Copies of file data. Default: 2.")
     Integer data;
@@ -40,6 +46,9 @@ final class CopiesCommand extends Cairn.Subcommand {
     @Option(names = "--force", description = "Ask for more copies even if they do not fit. That leaves no free space.")
     boolean force;
 
+    @Mixin
+    DryRun dryRun;
+
     @Option(names = "--json", description = "Print JSON.")
     boolean json;
 
@@ -49,6 +58,45 @@ final class CopiesCommand extends Cairn.Subcommand {
     /// @param query see `AdminHttp`
     static ClusterCopies order(NodeClient node, String query) throws IOException {
         return node.order("/copies?" + query, WITHIN, ClusterCopies.newBuilder()).build();
+    }
+
+    /// A dry run that nodes before version 0.5 lack. A real run goes on without it, and the result is empty then.
+    static Optional<ClusterCopies> tryOrder(NodeClient node, String query, DryRun dryRun) throws IOException {
+        try {
+            return Optional.of(order(node, query));
+        } catch (CommandFailure refused) {
+            if (!refused.getMessage().startsWith("want do=")) {
+                throw refused;
+            }
+            if (dryRun.wanted) {
+                throw new CommandFailure("the node's version lacks this dry run; run 'cairn restart DIR' first", refused);
+            }
+            return Optional.empty();
+        }
+    }
+
+    /// @param tried the present state, with the outcome of the dry run
+    private void announce(ClusterCopies tried) {
+        if (tried.hasDataCopiesAfter()) {
+            announce("data", tried.getDataCopies(), tried.getDataCopiesAfter());
+        }
+        if (metadata != null) {
+            announce("metadata", tried.getOwnDisks() ? tried.getMetadataCopiesWanted() : tried.getMetadataCopies(),
+                    metadata == 0 ? Spread.METADATA_COPIES : metadata);
+        }
+        if (metadataOn != null) {
+            print("Metadata moves to the devices that --metadata-on %s prefers, if there are any.", metadataOn);
+        }
+        if (tried.getShortfallBytes() > 0) {
+            print("%s of copies find no room.", Bytes.human(tried.getShortfallBytes()));
+        }
+    }
+
+    private void announce(String space, int before, int after) {
+        if (before != after) {
+            print("The copies of %s go from %d to %d.%s", space, before, after, after > before ? ""
+                    : " Until a scrub has verified those that stay, --%s %d takes that back.".formatted(space, before));
+        }
     }
 
     private String setting(String option, String name, Integer value) {
@@ -67,7 +115,19 @@ final class CopiesCommand extends Cairn.Subcommand {
                 + (metadataOn == null ? "" : "&metadata_on=" + metadataOn)
                 + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate(rate));
         var dir = environment().absolute(dirArgument);
-        var copies = order(NodeClient.mountedAt(environment(), dir), settings.isEmpty() ? "do=list" : "do=set&force=" + force + settings);
+        if (rate != null && rate(rate) > 0 && rate(rate) < RATE_MIN_BYTES_PER_SECOND) {
+            throw usage("--rate: %s is below 1K per second, so no rebuild would end; give a unit, as in 50M".formatted(rate));
+        }
+        var node = NodeClient.mountedAt(environment(), dir);
+        if (!settings.isEmpty()) {
+            var tried = tryOrder(node, "do=try-set&force=" + force + settings, dryRun);
+            tried.filter(_ -> !json).ifPresent(this::announce);
+            if (dryRun.stops(this)) {
+                tried.filter(_ -> json).ifPresent(this::json);
+                return;
+            }
+        }
+        var copies = order(node, settings.isEmpty() ? "do=list" : "do=set&force=" + force + settings);
         if (data != null && data == 1 && copies.getOwnDisks()) {
             progress().warn("with one copy, each bad sector or dead disk costs files; "
                     + "the other copies are dropped when a scrub has verified the one that stays");

@@ -5,7 +5,9 @@ import dev.cairn.proto.ClusterDevice;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import java.time.Duration;
+import java.util.List;
 import java.util.function.BiConsumer;
+import java.util.stream.Collectors;
 
 /// The lines about copies that `status`, `copies` and `device` share.
 final class CopiesText {
@@ -19,6 +21,11 @@ final class CopiesText {
             long machines = copies.getDevicesList().stream().map(ClusterDevice::getNode).distinct().count();
             line.accept("copies", "%d of data, %d of metadata, on %s of %s".formatted(copies.getDataCopies(), copies.getMetadataCopies(),
                     count(copies.getDevicesCount(), "device"), count(machines, "machine")));
+        }
+        var removing = copies.getDevicesList().stream()
+                .filter(device -> device.getState().equals("removing") && device.getWhyOut().isEmpty()).map(ClusterDevice::getNr).toList();
+        if (!removing.isEmpty()) {
+            line.accept("removing", "%s; %s".formatted(devices(removing), howToCancel(removing)));
         }
         if (copies.hasRepair()) {
             line.accept("repair", repair(copies.getRepair()));
@@ -34,6 +41,18 @@ final class CopiesText {
             line.accept("", "'cairn copies --metadata 2 DIR' keeps the metadata twice on its device");
         }
         line.accept("", "'cairn device add PATH DIR' gives the volume a disk, and 'cairn up --listen ADDR DIR' lets machines join");
+    }
+
+    static String devices(List<Integer> numbers) {
+        return (numbers.size() == 1 ? "device " : "devices ") + argument(numbers).replace(",", ", ");
+    }
+
+    static String argument(List<Integer> numbers) {
+        return numbers.stream().map(String::valueOf).collect(Collectors.joining(","));
+    }
+
+    static String howToCancel(List<Integer> numbers) {
+        return "'cairn device remove --cancel %s DIR' takes that back".formatted(argument(numbers));
     }
 
     static String repair(ClusterCopies.Repair repair) {

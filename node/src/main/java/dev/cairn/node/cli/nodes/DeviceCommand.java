@@ -1,8 +1,11 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.Disk;
+import dev.cairn.block.DiskSearch;
+import dev.cairn.block.LocalDevice;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
@@ -12,16 +15,18 @@ import dev.cairn.proto.VolumeDevice;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.net.URLEncoder;
+import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.TreeSet;
 import java.util.concurrent.locks.LockSupport;
-import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -48,6 +53,33 @@ final class DeviceCommand extends Cairn.Group {
         @Override
         public Advice advice() {
             return dirArgument() == null ? super.advice() : super.advice().withDir(environment().absolute(dirArgument()));
+        }
+
+        /// Prints a line for people.
+        void say(String line) {
+            if (!json) {
+                advise("%s", line);
+            }
+        }
+
+        /// Refuses a disk that holds something else, and returns its size in bytes. The node checks it again under its lock.
+        long inspect(NodeClient node, Path disk) throws IOException {
+            var path = environment().absolute(disk);
+            var report = node.status().report();
+            // The node holds the lock of its own disks. One that was emptied may be added again.
+            var own = CopiesCommand.order(node, "do=list").getDevicesList().stream()
+                    .filter(device -> device.getNode().isEmpty() || device.getNode().equals(report.getCluster().getNode()))
+                    .filter(device -> Disk.areSame(Path.of(device.getPath()), path)).toList();
+            if (own.isEmpty()) {
+                try (var open = Disk.open(path, Long.parseUnsignedLong(report.getFsid(), 16), LocalDevice.Mode.READ_ONLY)) {
+                    open.identify();
+                }
+            } else if (own.stream().anyMatch(device -> device.getWhyOut().isEmpty()) && DiskSearch.uuid(path).isPresent()) {
+                throw new CommandFailure(path + ": is a disk of this node already");
+            }
+            try (var channel = FileChannel.open(path)) {
+                return channel.size();
+            }
         }
 
         /// @return the device's number
@@ -126,6 +158,9 @@ final class DeviceCommand extends Cairn.Group {
     @Command(name = "add", description = {"Gives the volume another disk of this machine. It gets its part in the background.", "",
             "A volume with only its first two devices restarts its node for that, so its mount must not be in use."})
     static final class Add extends Action {
+        @Mixin
+        DryRun dryRun;
+
         @Parameters(index = "0", paramLabel = "PATH", description = DISK)
         Path disk;
 
@@ -139,6 +174,16 @@ final class DeviceCommand extends Cairn.Group {
 
         @Override
         public void run() throws IOException {
+            if (dryRun.wanted) {
+                long bytes = inspect(node(), disk);
+                say("%s, with %s, gets the volume's label and its part of the copies.".formatted(disk, Bytes.human(bytes)));
+                if (json) {
+                    json(ClusterDevice.newBuilder().setPath(environment().absolute(disk).toString()).setSizeBytes(bytes));
+                }
+            }
+            if (dryRun.stops(this)) {
+                return;
+            }
             int nr = add(disk);
             var added = CopiesCommand.order(node(), "do=list").getDevicesList().stream().filter(device -> device.getNr() == nr).findFirst()
                     .orElseThrow(() -> new CommandFailure("device %d has been added, and somebody has removed it again".formatted(nr)));
@@ -156,11 +201,15 @@ final class DeviceCommand extends Cairn.Group {
         /// Dropped copies make room within seconds.
         private static final int STUCK_LOOKS_MAX = 60;
 
-        @Option(names = "--force", description = "Go on if the copies do not fit, or if the last copy of something is dead or unreadable.")
+        @Option(names = "--force", description = "Go on if the copies do not fit, if another machine is out, "
+                + "or if the last copy of something is dead or unreadable.")
         boolean force;
 
         @Option(names = "--no-wait", description = "Return when the removal has begun.")
         boolean noWait;
+
+        @Mixin
+        DryRun dryRun;
 
         private ClusterCopies latest = ClusterCopies.getDefaultInstance();
         private int stuckLooks;
@@ -184,55 +233,105 @@ final class DeviceCommand extends Cairn.Group {
             return List.copyOf(numbers);
         }
 
-        void remove(NodeClient node, List<Integer> numbers, boolean dryRun) throws IOException {
-            var process = NodeProcess.of(node, this);
-            var begun = order(node, numbers, dryRun);
-            var devices = (numbers.size() == 1 ? "device " : "devices ")
-                    + numbers.stream().map(String::valueOf).collect(Collectors.joining(", "));
-            if (!json) {
-                print("Without %s, %s; data has %d %s.", devices, begun.getShortfallBytes() == 0 ? "the rest fits"
-                        : Bytes.human(begun.getShortfallBytes()) + " of copies find no room", begun.getDataCopiesAfter(),
-                        begun.getDataCopiesAfter() == 1 ? "copy" : "copies");
+        /// Names each device, so that the operator sees a wrong number.
+        ///
+        /// @param tried the answer to the dry run
+        void announce(NodeClient node, List<Integer> numbers, ClusterCopies tried) throws IOException {
+            CopiesCommand.order(node, "do=list&usage=true").getDevicesList().stream().filter(device -> numbers.contains(device.getNr()))
+                    .forEach(device -> say("Device %d is %s on %s%s. It %s, and has %s in use.".formatted(device.getNr(), device.getPath(),
+                            device.getNode(), device.getDisk().getSerial().isEmpty() ? "" : ", serial " + device.getDisk().getSerial(),
+                            device.getWhyOut().isEmpty() ? "works" : "is out", Bytes.human(device.getUsedBytes()))));
+            say("Without %s, %s; data has %d %s.".formatted(CopiesText.devices(numbers), tried.getShortfallBytes() == 0 ? "the rest fits"
+                    : Bytes.human(tried.getShortfallBytes()) + " of copies find no room, and the others take the free space",
+                    tried.getDataCopiesAfter(), tried.getDataCopiesAfter() == 1 ? "copy" : "copies"));
+            // A server of version 0.4 does not count what is given up.
+            long lostBytes = (tried.getGivenUpBytes() > 0 ? tried.getGivenUpBytes() : tried.getUnreachableBytes())
+                    + tried.getUnreadableBytes();
+            if (force && lostBytes > 0) {
+                progress().warn(advice().complete(("what only removed devices have is given up, at most %s so far; afterwards "
+                        + "'cairn scrub start DIR' names the files, and brings back those that a tier has")
+                        .formatted(Bytes.human(lostBytes))));
             }
-            if (force && begun.getUnreachableBytes() > 0) {
-                progress().warn(advice().complete("what only removed devices have is given up; "
-                        + "afterwards 'cairn scrub start DIR' names the files, and brings back those that a tier has"));
+            if (json && dryRun.wanted) {
+                json(tried.toBuilder().clearRemoved().addAllRemoved(numbers));
+            }
+        }
+
+        void remove(NodeClient node, List<Integer> numbers) throws IOException {
+            var process = NodeProcess.of(node, this);
+            var begun = order(node, numbers, false);
+            var devices = CopiesText.devices(numbers);
+            if (begun.getDevicesList().stream().anyMatch(one -> numbers.contains(one.getNr()) && one.getWhyOut().isEmpty())) {
+                say("The removal has begun; until it ends, " + CopiesText.howToCancel(numbers) + ".");
+                environment().out().flush();
             }
             latest = begun;
-            if (!dryRun && !noWait) {
+            if (!noWait) {
                 progress().follow(() -> "emptying " + devices + activity(), () -> hasEnded(process, node, numbers));
             }
             if (json) {
-                json(latest.toBuilder().clearRemoved().addAllRemoved(numbers).setShortfallBytes(begun.getShortfallBytes()));
-            } else if (!dryRun && !noWait) {
+                json(latest.toBuilder().clearRemoved().addAllRemoved(numbers).setShortfallBytes(begun.getShortfallBytes())
+                        .setGivenUpBytes(begun.getGivenUpBytes()));
+            } else if (!noWait) {
                 print("The volume no longer uses %s.", devices);
                 summary(latest);
             }
         }
 
-        private String activity() {
-            return latest.hasRepair() ? ": " + CopiesText.repair(latest.getRepair())
-                    : latest.getUnverifiedDevicesCount() > 0 ? ": a scrub verifies the copies that stay" : "";
+        /// @param named the devices as the operator has named them
+        void cancel(NodeClient node, List<Integer> numbers, String named) throws IOException {
+            var copies = CopiesCommand.order(node, "do=list");
+            var removing = copies.getDevicesList().stream().filter(device -> device.getState().equals("removing"))
+                    .map(ClusterDevice::getNr).filter(numbers::contains).toList();
+            if (removing.isEmpty()) {
+                throw new CommandFailure(("no removal of %s is under way; 'cairn device list DIR' shows the devices, "
+                        + "and 'cairn device add PATH DIR' brings back one that has left").formatted(named));
+            }
+            if (!dryRun.stops(this)) {
+                copies = CopiesCommand.order(node, "do=cancel&device=" + CopiesText.argument(removing));
+            }
+            say("The volume %s %s.".formatted(dryRun.wanted ? "would keep" : "keeps", CopiesText.devices(removing)));
+            if (json) {
+                json(copies);
+            }
         }
 
-        private ClusterCopies order(NodeClient node, List<Integer> numbers, boolean dryRun) throws IOException {
-            return CopiesCommand.order(node, "do=remove&force=%s&dry_run=%s&device=%s".formatted(force, dryRun,
-                    numbers.stream().map(String::valueOf).collect(Collectors.joining(","))));
+        private String activity() {
+            var out = latest.getDevicesList().stream().filter(device -> device.getState().equals("out")).map(ClusterDevice::getNr).toList();
+            return latest.hasRepair() ? ": " + CopiesText.repair(latest.getRepair())
+                    : latest.getUnverifiedDevicesCount() > 0 ? ": a scrub verifies the copies that stay"
+                    : !out.isEmpty() ? ": waiting for the return or the rebuild of " + CopiesText.devices(out)
+                    : latest.getLacksRoom() ? ": waiting for room" : "";
+        }
+
+        ClusterCopies order(NodeClient node, List<Integer> numbers, boolean onlyTry) throws IOException {
+            return CopiesCommand.order(node,
+                    "do=remove&force=%s&dry_run=%s&device=%s".formatted(force, onlyTry, CopiesText.argument(numbers)));
+        }
+
+        private boolean isCancelled(List<Integer> numbers) {
+            return latest.getDevicesList().stream().anyMatch(one -> numbers.contains(one.getNr()) && !one.getState().equals("removing"));
         }
 
         private boolean hasEnded(NodeProcess process, NodeClient node, List<Integer> numbers) {
             LockSupport.parkNanos(ASK_EVERY.toNanos());
             try {
+                latest = process.acrossRestart(() -> CopiesCommand.order(node, "do=list"));
                 // Force gives up only the blocks that are known to be unreadable by then. For a device that is out it gives up more.
-                boolean again = force && latest.getUnreadableBytes() > 0 && !latest.hasRepair()
+                boolean again = force && latest.getUnreadableBytes() > 0 && !latest.hasRepair() && !isCancelled(numbers)
                         && latest.getDevicesList().stream().allMatch(one -> !numbers.contains(one.getNr()) || one.getWhyOut().isEmpty());
-                latest = process.acrossRestart(() -> again ? order(node, numbers, false) : CopiesCommand.order(node, "do=list"));
+                if (again) {
+                    latest = process.acrossRestart(() -> order(node, numbers, false));
+                }
             } catch (CommandFailure _) {
                 // There is no server at the moment. The next one goes on with the removal.
                 return false;
             } catch (IOException e) {
                 throw new CommandFailure("the node has stopped; the removal goes on by itself, so keep the disk attached "
                         + "until 'cairn device list DIR' no longer shows it", e);
+            }
+            if (isCancelled(numbers)) {
+                throw new CommandFailure("the removal has been cancelled; keep the disks that 'cairn device list DIR' shows");
             }
             stuckLooks = (latest.getLacksRoom() || latest.getUnreadableBytes() > 0) && !latest.hasRepair() ? stuckLooks + 1 : 0;
             if (stuckLooks > STUCK_LOOKS_MAX && latest.getUnreadableBytes() > 0) {
@@ -251,8 +350,8 @@ final class DeviceCommand extends Cairn.Group {
     @Command(name = "remove", description = {"Moves the copies of a device to the others, and takes it out of the volume.", "",
             "It first says whether the rest fits. It also works for a dead disk. The removal goes on when the command is interrupted."})
     static final class Remove extends Removal {
-        @Option(names = "--dry-run", description = "Only say whether the rest fits.")
-        boolean dryRun;
+        @Option(names = "--cancel", description = "End the removal of these devices, and keep them.")
+        boolean cancel;
 
         @Parameters(index = "0", paramLabel = "DEVICE", description = DEVICES)
         String devices;
@@ -268,7 +367,15 @@ final class DeviceCommand extends Cairn.Group {
         @Override
         public void run() throws IOException {
             var node = node();
-            remove(node, numbers(node, devices), dryRun);
+            var numbers = numbers(node, devices);
+            if (cancel) {
+                cancel(node, numbers, CopiesText.devices(numbers));
+                return;
+            }
+            announce(node, numbers, order(node, numbers, true));
+            if (!dryRun.stops(this)) {
+                remove(node, numbers);
+            }
         }
     }
 
@@ -290,15 +397,40 @@ final class DeviceCommand extends Cairn.Group {
 
         @Override
         public void run() throws IOException {
-            var numbers = numbers(node(), devices);
+            var node = node();
+            var numbers = numbers(node, devices);
+            var tried = tryOut(node, numbers, inspect(node, disk));
+            if (tried.isPresent()) {
+                announce(node, numbers, tried.get());
+            }
+            if (dryRun.stops(this)) {
+                return;
+            }
             int nr = add(disk);
             if (numbers.contains(nr)) {
                 throw new CommandFailure("%s is device %d itself; name another disk".formatted(disk, nr));
             }
-            if (!json) {
-                print("%s is device %d.", disk, nr);
+            say("%s is device %d.".formatted(disk, nr));
+            // The node of a pair has restarted.
+            node = node();
+            if (tried.isEmpty()) {
+                announce(node, numbers, order(node, numbers, true));
             }
-            remove(node(), numbers, false);
+            remove(node, numbers);
+        }
+
+        /// Empty if only the real disk can show whether the copies fit.
+        private Optional<ClusterCopies> tryOut(NodeClient node, List<Integer> numbers, long diskBytes) throws IOException {
+            if (!CopiesCommand.order(node, "do=list").getOwnDisks()) {
+                if (dryRun.wanted) {
+                    throw new CommandFailure("a volume with only its first two devices cannot plan a removal; "
+                            + "run 'cairn device add PATH DIR', and then 'cairn device remove --dry-run NR DIR'");
+                }
+                return Optional.empty();
+            }
+            var self = URLEncoder.encode(node.status().report().getCluster().getNode(), StandardCharsets.UTF_8);
+            return CopiesCommand.tryOrder(node, "do=try-replace&force=%s&device=%s&node=%s&bytes=%d"
+                    .formatted(force, CopiesText.argument(numbers), self, diskBytes), dryRun);
         }
     }
 }

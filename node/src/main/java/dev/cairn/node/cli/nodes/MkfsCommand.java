@@ -8,6 +8,7 @@ import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.DryRun;
 import dev.cairn.proto.MadeVolume;
 import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.text.Bytes;
@@ -15,6 +16,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -59,6 +61,9 @@ final class MkfsCommand extends Cairn.Subcommand {
             description = "With 2, the second half of META is a copy of the first. Default: 2 if META has at least 512M.")
     Integer metadataCopies;
 
+    @Mixin
+    DryRun dryRun;
+
     @Option(names = "--json", description = "Print JSON.")
     boolean json;
 
@@ -84,7 +89,10 @@ final class MkfsCommand extends Cairn.Subcommand {
         var dataPath = environment().absolute(data);
         var request = new FormatRequest(metaPath, dataPath, optionalSize("-m", metaSize), optionalSize("-d", dataSize), quorum, zoneBlocks,
                 META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format, metadataCopies == null ? 0 : metadataCopies);
-        var made = VolumeFormat.format(request);
+        var made = VolumeFormat.format(request, destroyed -> {
+            destroyed.forEach(what -> progress().warn(what + ", which -f destroys"));
+            return !dryRun.stops(this);
+        });
         if (quorum.size() > 1)
             progress().warn("the slots share the devices, so mount each with fence=COMMAND: " + Fencing.WITHOUT_COMMAND);
         if (json) {
@@ -93,7 +101,8 @@ final class MkfsCommand extends Cairn.Subcommand {
                     .setDataDevice(dataPath.toString()).setDataBlocks(made.dataBlocks()).addAllQuorumSlots(made.slots().stream().map(QuorumSlot::toString).toList()));
             return;
         }
-        print("made volume %016x", made.fsid());
+        if (dryRun.wanted) print("would make a volume");
+        else print("made volume %016x", made.fsid());
         print("  metadata device  %s", metaPath);
         print("  data device      %s", dataPath);
         print("  64KB metadata blocks  %d (%s)", made.metaBlocks(), Bytes.human(made.metaBlocks() * DeviceLabel.METADATA_BLOCK_BYTES));

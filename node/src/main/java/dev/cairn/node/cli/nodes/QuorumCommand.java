@@ -6,7 +6,9 @@ import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.stopped.StoppedVolume;
+import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.SlotsChanged;
+import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
 import java.io.IOException;
 import java.net.SocketTimeoutException;
@@ -64,6 +66,18 @@ final class QuorumCommand extends StateCommand.Printing {
         else change();
     }
 
+    private void announceRemoval(int nr, List<SlotReport> slots) {
+        for (var removed : slots.stream().filter(one -> one.getNr() == nr).toList()) {
+            try {
+                SlotChange.requireMajorityWithout(nr, slots);
+            } catch (QuorumException refusal) {
+                throw new CommandFailure(refusal.getMessage(), refusal);
+            }
+            print("Removing slot %d at %s, which %s. %d of the remaining %d must run.", nr, removed.getAddress(),
+                    removed.getUp() ? "runs" : "is down", (slots.size() - 1) / 2 + 1, slots.size() - 1);
+        }
+    }
+
     private void change() throws IOException {
         if (rest.size() != 1 || stateOption != null) throw usage("want one slot and DIR, the mount point");
         var numeric = action.equals("add") || action.equals("replace") ? slot(slot).toString() : slot;
@@ -76,8 +90,9 @@ final class QuorumCommand extends StateCommand.Printing {
         var dir = environment().absolute(Path.of(rest.getFirst()));
         SlotsChanged changed;
         try {
-            changed = NodeClient.mountedAt(environment(), dir)
-                    .order("/slots?do=%s&slot=%s".formatted(action, started == null ? slot : started), WITHIN, SlotsChanged.newBuilder()).build();
+            var node = NodeClient.mountedAt(environment(), dir);
+            if (change instanceof SlotChange.Remove && !json) announceRemoval(change.nr(), node.status().report().getSlotsList());
+            changed = node.order("/slots?do=%s&slot=%s".formatted(action, started == null ? slot : started), WITHIN, SlotsChanged.newBuilder()).build();
         } catch (SocketTimeoutException e) {
             throw new CommandFailure("the node has not answered; 'cairn status' shows the slots", e);
         }

@@ -7,6 +7,8 @@ import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.ClusterSlot;
 import dev.cairn.proto.SlotsChanged;
+import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.Retirement;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -16,7 +18,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "retire", description = {"Takes a machine out of its cluster, with its disks and its slot.", "",
         "The copies move to the other machines first. Then this machine's node stops, and no longer starts at boot. Repeat the command",
-        "after an interruption or after --no-wait."})
+        "after an interruption or after --no-wait. A running machine is refused while another one is out."})
 final class RetireCommand extends DeviceCommand.Removal {
     private static final Duration WITHIN = Duration.ofSeconds(90);
 
@@ -26,6 +28,9 @@ final class RetireCommand extends DeviceCommand.Removal {
 
     @Option(names = {"-l", "--lazy"}, description = "Detach this machine's mount even while it is in use.")
     boolean lazy;
+
+    @Option(names = "--cancel", description = "End a retirement that is under way, and keep the machine's disks.")
+    boolean cancel;
 
     @Parameters(paramLabel = "DIR", description = "The mount point.")
     Path dir;
@@ -43,30 +48,46 @@ final class RetireCommand extends DeviceCommand.Removal {
         var retired = name == null ? cluster.getNode() : name;
         boolean isHere = retired.equals(cluster.getNode());
         var copies = CopiesCommand.order(node, "do=list");
-        var devices = copies.getDevicesList().stream().filter(device -> !retired.isEmpty() && device.getNode().equals(retired))
-                .map(ClusterDevice::getNr).toList();
         var slot = cluster.getSlotsList().stream().filter(one -> isHere ? report.hasSlot() && one.getNr() == report.getSlot()
-                : !retired.isEmpty() && one.getNode().equals(retired)).map(ClusterSlot::getNr).findFirst();
+                : !retired.isEmpty() && one.getNode().equals(retired)).mapToInt(ClusterSlot::getNr).findFirst();
+        var retirement = new Retirement(retired, slot, report.getSlotsList(), copies.getDevicesList());
+        var devices = retirement.ownDevices().stream().map(ClusterDevice::getNr).toList();
         if (!isHere && devices.isEmpty() && slot.isEmpty()) {
             throw new CommandFailure("no node %s has a disk or a slot; 'cairn status' shows the nodes".formatted(retired));
         }
-        if (slot.isPresent() && cluster.getSlotsCount() == 1) {
-            throw new CommandFailure("%s has the only slot; let another machine join first".formatted(retired));
+        if (cancel) {
+            cancel(node, devices, "a device of " + retired);
+            return;
         }
         if (!isHere && !report.hasSlot()) {
             throw new CommandFailure("this node has no quorum slot; run the command on one that has");
         }
+        try {
+            retirement.check(force);
+        } catch (QuorumException refusal) {
+            throw new CommandFailure(refusal.getMessage(), refusal);
+        }
+        var tried = devices.isEmpty() ? copies : order(node, devices, true);
+        say("Retiring %s, %s%s.".formatted(retired, isHere ? "this machine" : retirement.runs() ? "which runs" : "which is out",
+                slot.isPresent() ? ", with slot %d; %d of the slots will be left".formatted(slot.getAsInt(), cluster.getSlotsCount() - 1)
+                        : ""));
         if (!devices.isEmpty()) {
-            remove(node, devices, false);
-            if (noWait) {
-                return;
-            }
+            announce(node, devices, tried);
         } else if (json) {
             json(copies);
         }
+        if (dryRun.stops(this)) {
+            return;
+        }
+        if (!devices.isEmpty()) {
+            remove(node, devices);
+            if (noWait) {
+                return;
+            }
+        }
         if (slot.isPresent()) {
-            var left = node.order("/slots?do=remove&slot=" + slot.get(), WITHIN, SlotsChanged.newBuilder()).getSlotsCount();
-            say("Slot %d is removed. %d of the remaining %d must run.".formatted(slot.get(), left / 2 + 1, left));
+            var left = node.order("/slots?do=remove&slot=" + slot.getAsInt(), WITHIN, SlotsChanged.newBuilder()).getSlotsCount();
+            say("Slot %d is removed. %d of the remaining %d must run.".formatted(slot.getAsInt(), left / 2 + 1, left));
         }
         if (isHere) {
             stop(new StateDirectory(Path.of(report.getState())));
@@ -84,11 +105,5 @@ final class RetireCommand extends DeviceCommand.Removal {
             unit.get().setEnabled(false);
         }
         DownCommand.stop(state, lazy, WITHIN, progress());
-    }
-
-    private void say(String line) {
-        if (!json) {
-            print("%s", line);
-        }
     }
 }

@@ -150,6 +150,7 @@ final class ScrubCommand extends Cairn.Group {
         @Override
         public void run() throws IOException {
             if (days != null && days < 0) throw usage("--days is %d: want a number from 0 on".formatted(days));
+            if (days != null && days == 0) progress().warn("without scrubs, a bad copy is found only when it is needed");
             var copies = CopiesCommand.order(node(), days == null ? "do=list" : "do=set&scrub_days=" + days);
             int every = copies.getScrubEveryDays();
             if (json) json(copies);

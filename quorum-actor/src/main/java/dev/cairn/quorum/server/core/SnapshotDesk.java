@@ -13,6 +13,7 @@ import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.quorum.state.SnapshotPeriod;
+import dev.cairn.quorum.state.SnapshotTable;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
@@ -26,7 +27,6 @@ import java.util.stream.IntStream;
 final class SnapshotDesk {
     /// Each keeps a manifest in the server's memory.
     static final int SNAPSHOTS_MAX = 256;
-    private static final int SCHEDULED_MAX = 200;
     /// A page fits the answer to an ioctl.
     private static final int PAGE_ROWS = 40;
     private static final String NEEDS_FORMAT = "snapshots need format 3: run 'cairn upgrade DIR' first";
@@ -113,12 +113,11 @@ final class SnapshotDesk {
     }
 
     private SnapshotsChanged deleteNamed(DecisionDraft draft, ChangeSnapshots.Delete delete, long nowSeconds) {
-        var info = state.snapshots().named(delete.getName()).orElse(null);
-        if (info == null) return refused("there is no snapshot " + delete.getName() + ": 'cairn snapshot list DIR' shows them");
-        boolean compliance = state.geometry().getCompliance();
-        if (info.getRetainedUntil() > nowSeconds && (compliance || !delete.getForce()))
-            return refused("snapshot " + info.getName() + " is retained: "
-                    + (compliance ? "wait for the date that 'cairn snapshot list DIR' shows" : "--force deletes it anyway"));
+        var found = state.snapshots().named(delete.getName());
+        var refusal = SnapshotTable.againstDeleting(delete.getName(), found, delete.getForce(), state.geometry().getCompliance(),
+                nowSeconds);
+        if (refusal.isPresent()) return refused(refusal.get());
+        var info = found.orElseThrow();
         var deleted = state.snapshots().withSizes(info);
         delete(draft, info);
         return SnapshotsChanged.newBuilder().setSnapshot(deleted).build();
@@ -130,9 +129,8 @@ final class SnapshotDesk {
     }
 
     private static SnapshotsChanged schedule(DecisionDraft draft, SnapshotSchedule wanted) {
-        var counts = IntStream.of(wanted.getHourly(), wanted.getDaily(), wanted.getMonthly());
-        if (counts.mapToLong(Integer::toUnsignedLong).sum() > SCHEDULED_MAX)
-            return refused("a schedule keeps between 0 and " + SCHEDULED_MAX + " snapshots in all");
+        var refusal = SnapshotTable.againstSchedule(wanted);
+        if (refusal.isPresent()) return refused(refusal.get());
         draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(wanted));
         return SnapshotsChanged.getDefaultInstance();
     }
@@ -173,8 +171,7 @@ final class SnapshotDesk {
 
     /// Snapshots expire by their count and not by their age, so neither downtime nor a jump of the clock empties the list.
     private void expire(DecisionDraft draft, SnapshotPeriod period) {
-        var made = state.snapshots().scheduled(period);
-        made.stream().limit(Math.max(0, made.size() - period.kept(state.snapshots().schedule()))).forEach(info -> delete(draft, info));
+        period.expired(state.snapshots().all().toList(), state.snapshots().schedule()).forEach(info -> delete(draft, info));
     }
 
     /// While there is no room for a new snapshot, those go that a working schedule would have deleted by now. The last one of a kind
