@@ -1,6 +1,5 @@
 package dev.cairn.chunks;
 
-import dev.cairn.allocator.ReservePolicy;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
@@ -12,10 +11,8 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.Deque;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
@@ -39,8 +36,6 @@ public final class Placement {
 
     /// Gaps are cut out of chunks only up to so many pieces, because the whole map travels in one message.
     private static final int PIECES_MAX = 200_000;
-    /// Of the data that the remaining devices can hold.
-    private static final int WRITERS_RESERVE_PERCENT = 2;
     /// @param change      the places of dropped copies have to be free when it is applied
     /// @param metadataEnd the spaces have to grow to these ends first
     /// @param unfinished  a later step may find more to do, when copies have been filled or blocks have been freed
@@ -62,7 +57,7 @@ public final class Placement {
     private final Random random;
     private final List<Piece> pieces = new ArrayList<>();
     private final List<Piece> changed = new ArrayList<>();
-    private final Map<Domain, Deque<Piece>> spares = new HashMap<>();
+    private final Spares spares;
     private final ChunkMapDelta.Builder change = ChunkMapDelta.newBuilder();
     /// While a device is out and not yet lost, nobody knows how much room there is. The size of the volume stays as it is then.
     private final boolean allIn;
@@ -82,7 +77,8 @@ public final class Placement {
         for (var space : Role.values()) {
             map.chunks(space).forEach(this::cut);
         }
-        markSpares();
+        spares = new Spares(pieces, pools, this::isRegular);
+        spares.mark(metadataBlocksWanted());
     }
 
     public static Step plan(ChunkMap map, SpacePools pools, long unixSeconds) {
@@ -181,26 +177,6 @@ public final class Placement {
         return Math.max(shareBytes / Role.METADATA.blockBytes(), 3 * pools.metadataUsedBlocks());
     }
 
-    private void markSpares() {
-        long metadata = pools.policy().metadataBlocks();
-        long taken = metadata - pools.metadataAvail().blocks() - pools.metadataFreed().blocks();
-        long excess = metadata - Math.max(metadataBlocksWanted(), Math.max(ReservePolicy.METADATA_BLOCKS_MIN, 3 * taken));
-        Piece firstOfData = null;
-        for (var piece : pieces.reversed()) {
-            if (piece.chunk.space() == Role.DATA) {
-                piece.spare = piece.free;
-                firstOfData = piece;
-            } else if (piece.free && piece.chunk.blocks().count() <= excess) {
-                piece.spare = true;
-                excess -= piece.chunk.blocks().count();
-            }
-        }
-        if (firstOfData != null) {
-            // A space never becomes empty.
-            firstOfData.spare = false;
-        }
-    }
-
     /// Whether the piece has data on a lost device that may return, and none on a device that an operator removes.
     private boolean yieldsToWriters(Piece piece) {
         var copies = piece.chunk.copies();
@@ -218,35 +194,16 @@ public final class Placement {
         return spread.isLost(map.device(copy.device()));
     }
 
-    /// Free blocks outside the spare pieces count towards the reserve, because no rebuild takes them.
-    ///
-    /// @return the bytes of the reserved pieces
-    private long reserveForWriters() {
-        var candidates = pieces.stream().filter(piece -> piece.spare && piece.chunk.space() == Role.DATA)
-                .sorted(Comparator.comparing(piece -> !isRegular(piece.chunk))).toList();
-        long gapBytes = pools.dataFree().blocks() * Role.DATA.blockBytes()
-                - candidates.stream().mapToLong(piece -> piece.chunk.bytes()).sum();
-        long wantedBytes = spread.dataCapacityBytes() / 100 * WRITERS_RESERVE_PERCENT - gapBytes;
-        long reservedBytes = 0;
-        for (var piece : candidates) {
-            piece.reserved = reservedBytes < wantedBytes;
-            reservedBytes += piece.reserved ? piece.chunk.bytes() : 0;
-        }
-        return reservedBytes;
-    }
-
     private Step step() {
         long rebuildShortfallBytes = 0;
         if (pieces.stream().anyMatch(this::yieldsToWriters)) {
             defersRebuild = shortfallBytes() > 0;
-            rebuildShortfallBytes = shortfallBytes(neededBytes(Role.DATA) + reserveForWriters());
+            rebuildShortfallBytes = shortfallBytes(neededBytes(Role.DATA) + spares.reserveForWriters(spread.dataCapacityBytes()));
         }
         room = new Room(map, spread, random);
         removeEmptyDevices();
         var irregular = pieces.stream().filter(piece -> !isRegular(piece.chunk)).toList();
-        Stream.concat(irregular.reversed().stream(), pieces.reversed().stream().filter(piece -> isRegular(piece.chunk)))
-                .filter(piece -> piece.spare).sorted(Comparator.comparing(piece -> piece.reserved)).forEach(piece -> piece.chunk.copies()
-                        .forEach(copy -> spares.computeIfAbsent(room.domain(copy), _ -> new ArrayDeque<>()).add(piece)));
+        spares.enqueue(room);
         var queue = new ArrayDeque<>(irregular.stream().sorted(Comparator.comparingInt(this::rank)).toList());
         while (!queue.isEmpty() && !isFull()) {
             mend(queue.removeFirst(), queue);
@@ -468,35 +425,17 @@ public final class Placement {
     ///
     /// @return false when there are none
     private boolean reclaim(Set<Domain> taken, long units, boolean takesReserve) {
-        var found = room.domains().stream().filter(domain -> !taken.contains(domain) && canReclaim(domain, takesReserve))
-                .max(Comparator.<Domain>comparingLong(domain -> domain.droppedUnits).thenComparingInt(domain -> spares(domain).size()));
+        var found = room.domains().stream().filter(domain -> !taken.contains(domain) && spares.canReclaim(domain, takesReserve))
+                .max(Comparator.<Domain>comparingLong(domain -> domain.droppedUnits).thenComparingInt(domain -> spares.in(domain).size()));
         found.ifPresent(domain -> {
-            while (domain.droppedUnits < units && hasSpare(domain, takesReserve)) {
-                set(spares(domain).removeFirst(), List.of(), List.of());
+            while (domain.droppedUnits < units && spares.has(domain, takesReserve)) {
+                set(spares.in(domain).removeFirst(), List.of(), List.of());
             }
             domain.droppedUnits = Math.max(0, domain.droppedUnits - units);
             taken.add(domain);
             waitsForRoom = true;
         });
         return found.isPresent();
-    }
-
-    private boolean canReclaim(Domain domain, boolean takesReserve) {
-        return domain.droppedUnits > 0 || hasSpare(domain, takesReserve);
-    }
-
-    /// The reserved pieces are the last in each queue.
-    private boolean hasSpare(Domain domain, boolean takesReserve) {
-        var next = spares(domain).peekFirst();
-        return next != null && (takesReserve || !next.reserved);
-    }
-
-    private Deque<Piece> spares(Domain domain) {
-        var queue = spares.computeIfAbsent(domain, _ -> new ArrayDeque<>());
-        while (!queue.isEmpty() && (queue.getFirst().changed || queue.getFirst().chunk.copies().isEmpty())) {
-            queue.removeFirst();
-        }
-        return queue;
     }
 
     // ---- growth
@@ -539,7 +478,8 @@ public final class Placement {
         for (long left = lacking - addresses.givenBlocks; left > 0 && !isFull(); left -= chunkUnits) {
             var taken = new HashSet<>(room.domains().stream().filter(domain -> !doubles && domain.freeUnits > 0).toList());
             // A place that is given up in vain would go to data again, and so on for ever.
-            if (room.domains().stream().filter(one -> taken.contains(one) || canReclaim(one, true)).count() < (doubles ? 1 : copies)) {
+            long able = room.domains().stream().filter(domain -> taken.contains(domain) || spares.canReclaim(domain, true)).count();
+            if (able < (doubles ? 1 : copies)) {
                 break;
             }
             for (int i = taken.size(); i < copies; i++) {
