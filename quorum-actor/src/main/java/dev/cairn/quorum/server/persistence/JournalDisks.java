@@ -2,34 +2,33 @@ package dev.cairn.quorum.server.persistence;
 
 import dev.cairn.block.Threads;
 import dev.cairn.chunks.DeviceDirectory;
+import dev.cairn.chunks.Waiting;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.function.IntSupplier;
-import java.util.function.LongSupplier;
 
 /// The disks of a cluster as the server's terms on one node use them for the replicas of the journal.
 public final class JournalDisks implements JournalStore {
     final DeviceDirectory directory;
     final IntSupplier slotCount;
     final Executor threads;
-    final LongSupplier nanos;
+    final Waiting time;
     /// The devices to which any term is writing. A disk gets no new replica while a write hangs there.
     final Set<Integer> writing = ConcurrentHashMap.newKeySet();
     private volatile Optional<DiskJournal> latest = Optional.empty();
 
     /// @param slotCount of the volume, as the label has it now
     public JournalDisks(DeviceDirectory directory, IntSupplier slotCount) {
-        this(directory, slotCount, Threads.pool("cairn-journal-replica"),
-                System::nanoTime);
+        this(directory, slotCount, Threads.pool("cairn-journal-replica"), Waiting.SYSTEM);
     }
 
-    JournalDisks(DeviceDirectory directory, IntSupplier slotCount, Executor threads, LongSupplier nanos) {
+    public JournalDisks(DeviceDirectory directory, IntSupplier slotCount, Executor threads, Waiting time) {
         this.directory = directory;
         this.slotCount = slotCount;
         this.threads = threads;
-        this.nanos = nanos;
+        this.time = time;
     }
 
     @Override

@@ -21,7 +21,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 
 /// The journal on one opening of one disk. The term's thread calls the methods, and one write at a time runs on another thread.
@@ -41,7 +40,7 @@ final class JournalReplica {
 
     final VolumeDevice device;
     private final JournalDisks node;
-    private final DiskJournal term;
+    private final JournalReplicas term;
     private final DeviceAccess access;
     private final List<ServerEvent> pending = new ArrayList<>();
     private CompletableFuture<Void> writing = CompletableFuture.completedFuture(null);
@@ -52,7 +51,7 @@ final class JournalReplica {
     private volatile long progressNanos;
     private volatile boolean closed;
 
-    JournalReplica(VolumeDevice device, JournalDisks node, DiskJournal term) {
+    JournalReplica(VolumeDevice device, JournalDisks node, JournalReplicas term) {
         this.device = device;
         this.node = node;
         this.term = term;
@@ -72,7 +71,7 @@ final class JournalReplica {
     /// @param image of the state at `eventNr`, which has exactly the events that were added
     /// @param ended runs when the write has ended
     void catchUp(long eventNr, Supplier<ByteString> image, Runnable ended) {
-        long nowNanos = node.nanos.getAsLong();
+        long nowNanos = node.time.nowNanos();
         if (!writing.isDone() || writing.isCompletedExceptionally()) {
             return;
         }
@@ -88,7 +87,7 @@ final class JournalReplica {
 
     private void start(long eventNr, Runnable ended, Write write) {
         pending.clear();
-        progressNanos = node.nanos.getAsLong();
+        progressNanos = node.time.nowNanos();
         node.writing.add(device.getNr());
         writing = CompletableFuture.runAsync(() -> {
             try {
@@ -107,7 +106,7 @@ final class JournalReplica {
         if (writing.isDone()) {
             return writing.isCompletedExceptionally() ? Optional.of(writing.exceptionNow()) : Optional.empty();
         }
-        long nowNanos = node.nanos.getAsLong();
+        long nowNanos = node.time.nowNanos();
         if (nowNanos - progressNanos < SILENCE_MAX.toNanos() || (access instanceof DeviceGate gate && gate.health().isBusy(nowNanos))) {
             return Optional.empty();
         }
@@ -133,7 +132,7 @@ final class JournalReplica {
                 try {
                     awaitLease();
                     access.call(new DeviceCall(SERVER, operation, version, 0, Duration.ZERO, DeviceCall.Guard.NONE));
-                    progressNanos = node.nanos.getAsLong();
+                    progressNanos = node.time.nowNanos();
                     return;
                 } catch (FencedException | UnreachableException e) {
                     if (e instanceof UnreachableException || version == term.mapVersion()) {
@@ -150,11 +149,11 @@ final class JournalReplica {
                     return;
                 }
                 // This wait is not the disk's fault.
-                progressNanos = node.nanos.getAsLong();
+                progressNanos = node.time.nowNanos();
                 if (looks % LOOKS_PER_RENEWAL == 0) {
                     term.lease.renew();
                 }
-                LockSupport.parkNanos(LOOK_AGAIN.toNanos());
+                node.time.park(LOOK_AGAIN.toNanos());
             }
             throw new FencedException("the server has given up this replica");
         }

@@ -13,6 +13,7 @@ import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.block.simulated.SimulatedDevice.Tearing;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Waiting;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.ServerEvent;
@@ -40,6 +41,22 @@ class DiskJournalTest {
 
     private final List<SimulatedDevice> disks = new ArrayList<>();
     private final AtomicLong nanos = new AtomicLong();
+    private final Waiting time = new Waiting() {
+        @Override
+        public long nowNanos() {
+            return nanos.get();
+        }
+
+        @Override
+        public void park(long parkNanos) {
+            SYSTEM.park(parkNanos);
+        }
+
+        @Override
+        public void unpark(Thread thread) {
+            SYSTEM.unpark(thread);
+        }
+    };
     private Executor threads = Runnable::run;
     private JournalledHistory history;
     private JournalDisks node;
@@ -54,7 +71,7 @@ class DiskJournalTest {
             disks.add(SimulatedDevice.create(machine + disks.size(), 4096, DISK_BYTES / 4096, history.metadata.recording()));
         }
         node = new JournalDisks(device -> DeviceAccess.direct(disks.get(device.getNr() - FIRST_NR)), () -> slots,
-                task -> threads.execute(task), nanos::get);
+                task -> threads.execute(task), time);
         history.moveTo(node, devices);
     }
 

@@ -1,0 +1,86 @@
+package dev.cairn.quorum.server.persistence;
+
+import dev.cairn.proto.ServerEvent;
+import java.time.Duration;
+import java.util.List;
+import org.jspecify.annotations.NullMarked;
+
+/// Decides how far the replicas of the journal must have come before the server answers a batch. No clock, no I/O.
+///
+/// **No block that a state refers to is reused before two replicas have a later state.** Otherwise a recovery would find a deleted
+/// file again, with another file's bytes in it. All other events reach the replicas in rounds, which bound the age of a recovered state.
+@NullMarked
+final class JournalBarrier {
+    static final int REPLICAS_MIN = 2;
+    private static final Duration ROUND = Duration.ofSeconds(2);
+
+    /// Nothing is answered before the replicas have this event.
+    private long barrierEventNr;
+    /// The last event that has put freed blocks into a quarantine.
+    private long quarantineEventNr;
+    private long roundEventNr;
+    private long roundNanos;
+    private boolean awaitsAll;
+
+    JournalBarrier(long nowNanos) {
+        roundNanos = nowNanos;
+    }
+
+    /// @param eventNr  of the state after the batch
+    /// @param onlySlot no other machine's slot gets the batch, so the replicas are its only other copies
+    void add(List<ServerEvent> batch, long eventNr, boolean onlySlot) {
+        awaitsAll = false;
+        if (onlySlot || batch.stream().anyMatch(JournalBarrier::allowsReuse)) {
+            barrierEventNr = eventNr;
+        }
+        for (var event : batch) {
+            if (event.getLogRecorded().getQuarantines()) {
+                quarantineEventNr = eventNr;
+            } else if (event.getLogRecorded().getEndsQuarantine() || event.hasMountGone()) {
+                barrierEventNr = Math.max(barrierEventNr, quarantineEventNr);
+            }
+        }
+    }
+
+    /// Whether blocks or places that the state before the event refers to may be overwritten afterwards. A new term does not know
+    /// how far its predecessor has come.
+    private static boolean allowsReuse(ServerEvent event) {
+        return switch (event.getBodyCase()) {
+            case LOG_RECORDED -> event.getLogRecorded().getDataFreedCount() > 0 && !event.getLogRecorded().getQuarantines();
+            case CHUNK_MAP_CHANGED -> event.getChunkMapChanged().getChunksCount() > 0;
+            case MERGE_APPLIED, SNAPSHOT_DELETED, JOURNAL_RESIZED, TERM_STARTED, BODY_NOT_SET -> true;
+            case VOLUME_INITIALIZED, SEQS_RESERVED, MOUNT_JOINED, MOUNT_GONE, SPACE_GRANTED, METADATA_POOLS_SWAPPED, INODES_GRANTED,
+                    MERGE_ASSIGNED, MERGE_DROPPED, RUN_SUNK, ANSWERED, VOLUME_GROWN, FORMAT_RAISED, SLOT_NODE_CHANGED, CLOCK_REACHED,
+                    SNAPSHOT_CREATED, SNAPSHOTS_SCHEDULED, LIMITS_SET, TOTALS_MENDED -> false;
+        };
+    }
+
+    /// The present batch waits until every replica has this event.
+    void requireOfAll(long eventNr) {
+        barrierEventNr = eventNr;
+        awaitsAll = true;
+    }
+
+    boolean isRoundDue(long nowNanos) {
+        return nowNanos - roundNanos >= ROUND.toNanos();
+    }
+
+    /// The server waits only for the round before this one, which working disks have finished long ago.
+    void beginRound(long eventNr, long nowNanos) {
+        barrierEventNr = Math.max(barrierEventNr, roundEventNr);
+        roundEventNr = eventNr;
+        roundNanos = nowNanos;
+    }
+
+    boolean isBehind(long durableEventNr) {
+        return durableEventNr < barrierEventNr;
+    }
+
+    /// With fewer than two replicas the server waits for those that it has, because the slots have every batch.
+    ///
+    /// @param durableEventNrs one for each replica
+    boolean isPassed(List<Long> durableEventNrs) {
+        long passed = durableEventNrs.stream().filter(eventNr -> !isBehind(eventNr)).count();
+        return passed == durableEventNrs.size() || (!awaitsAll && passed >= REPLICAS_MIN);
+    }
+}

@@ -1,0 +1,80 @@
+package dev.cairn.quorum.server.persistence;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.FencedException;
+import dev.cairn.block.UnreachableException;
+import dev.cairn.chunks.ChunkIo;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.proto.VolumeDevice;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.function.Function;
+import org.jspecify.annotations.NullMarked;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Remembers which disks have failed to take the journal, and says when too few have it. No clock, no I/O.
+@NullMarked
+final class JournalHealth {
+    private static final Logger LOG = LoggerFactory.getLogger(JournalHealth.class);
+    private static final Duration RETRY_AFTER = Duration.ofSeconds(5);
+    private static final Duration TROUBLE_AFTER = Duration.ofSeconds(30);
+
+    /// @param sinceVersion of the device; one that has come in again is tried at once
+    private record Failure(long sinceVersion, long atNanos, String why) {}
+
+    /// By device number.
+    private final Map<Integer, Failure> failures = new TreeMap<>();
+    private long soundNanos;
+
+    JournalHealth(long nowNanos) {
+        soundNanos = nowNanos;
+    }
+
+    void noteFailure(ChunkMap map, VolumeDevice device, Throwable cause, long nowNanos) {
+        var why = "%s does not take the journal: %s".formatted(ChunkIo.describe(device), cause.getMessage());
+        boolean unreachable = cause instanceof UnreachableException;
+        // The server is about to report a node that has ended or restarted.
+        if (unreachable || cause instanceof FencedException || failures.containsKey(device.getNr())) {
+            LOG.debug(why);
+        } else {
+            LOG.warn(why, cause instanceof DeviceException ? null : cause);
+        }
+        map.devices().stream().filter(other -> unreachable && other.getNodeIncarnation() == device.getNodeIncarnation())
+                .forEach(other -> failures.put(other.getNr(), new Failure(other.getSinceVersion(), nowNanos, why)));
+        failures.put(device.getNr(), new Failure(device.getSinceVersion(), nowNanos, why));
+    }
+
+    boolean hasFailed(VolumeDevice device) {
+        return failures.containsKey(device.getNr());
+    }
+
+    boolean mayTry(VolumeDevice device, long nowNanos) {
+        var failure = failures.get(device.getNr());
+        return failure == null || failure.sinceVersion != device.getSinceVersion() || nowNanos - failure.atNanos >= RETRY_AFTER.toNanos();
+    }
+
+    /// Returns why too few disks have the journal. Disks that are out have a condition of their own, and those of version 0.3 must not
+    /// hold up a rolling upgrade.
+    ///
+    /// @param written the disks whose replicas have a state of this term
+    Optional<String> review(ChunkMap map, List<VolumeDevice> written, long nowNanos) {
+        written.forEach(device -> failures.remove(device.getNr()));
+        var possible = map.devices().stream().filter(device -> !device.getOut() && device.getJournalBytes() > 0).toList();
+        if (JournalPlacement.DOMAINS.stream().allMatch(domain -> domains(written, domain) >= domains(possible, domain))) {
+            soundNanos = nowNanos;
+        }
+        return nowNanos - soundNanos < TROUBLE_AFTER.toNanos() ? Optional.empty()
+                : Optional.of("too few disks have the journal: " + possible.stream().map(device -> failures.get(device.getNr()))
+                        .filter(Objects::nonNull).map(Failure::why).findFirst().orElse("copies have yet to make room for it"));
+    }
+
+    /// Counts no further than the barrier needs.
+    private static long domains(List<VolumeDevice> devices, Function<VolumeDevice, Object> domain) {
+        return devices.stream().map(domain).distinct().limit(JournalBarrier.REPLICAS_MIN).count();
+    }
+}
