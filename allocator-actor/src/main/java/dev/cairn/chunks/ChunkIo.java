@@ -119,9 +119,14 @@ public final class ChunkIo {
 
     /// For a reader that outlives mounts, and goes by the view of the current one.
     public static ChunkIo reading(Supplier<MountChunks> current, DeviceDirectory directory, DeviceUser user, BooleanSupplier ended) {
+        return reading(current, directory, user, ended, Waiting.SYSTEM);
+    }
+
+    public static ChunkIo reading(Supplier<MountChunks> current, DeviceDirectory directory, DeviceUser user, BooleanSupplier ended,
+            Waiting waiting) {
         return new ChunkIo(current, directory, user, () -> {
             throw new IllegalStateException("a reader does not write");
-        }, ended, Waiting.SYSTEM);
+        }, ended, waiting);
     }
 
     /// For a program that has a stopped volume for itself.

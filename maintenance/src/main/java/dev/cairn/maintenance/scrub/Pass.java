@@ -86,7 +86,7 @@ final class Pass {
             inspection = inspections.get();
             report.getDisksList().forEach(disk -> disks.add(start(disk)));
         }
-        disks.replaceAll(disk -> canReturn.test(disk.state()) ? start(DiskPass.returning(disk.state())) : disk);
+        disks.replaceAll(disk -> canReturn.test(disk.state()) ? start(DiskPassCore.returning(disk.state())) : disk);
         long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - countedNanos);
         countedNanos += TimeUnit.MILLISECONDS.toNanos(millis);
         report.setRunningMillis(report.getRunningMillis() + millis);

@@ -5,10 +5,12 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
+import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.MountChunks;
 import dev.cairn.chunks.Route;
+import dev.cairn.chunks.Waiting;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.client.WriteCaller;
@@ -25,18 +27,20 @@ import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.client.MountClient;
+import dev.cairn.transaction.mount.MountStatus;
 import dev.cairn.transaction.mount.Operation;
 import dev.cairn.transaction.mount.Operation.Hold;
+import dev.cairn.transaction.mount.Submitter;
 import dev.cairn.transaction.run.KeySearch;
 import java.lang.foreign.MemorySegment;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /// What the scrub looks at: the live volume, or one snapshot ([#inOrNull]). `cairn status` shows its waits under the name "scrub".
 final class ScrubView {
@@ -49,13 +53,24 @@ final class ScrubView {
     /// Common to all views of a mount.
     final KeySearch files;
     private final VolumeClient client;
-    private final MountClient mount;
+    private final Submitter mount;
+    private final Supplier<MountStatus> status;
+    private final ChunkIo reading;
+    private final Waiting time;
     private final AtomicBoolean closed;
     private final ReadTx snapshot;
     private final long openedByRid;
 
     ScrubView(MountClient mount, BooleanSupplier readOnly) {
+        this(mount, mount::status, mount.reading(), Waiting.SYSTEM, readOnly);
+    }
+
+    /// @param reading see [MountClient#reading]
+    ScrubView(Submitter mount, Supplier<MountStatus> status, ChunkIo reading, Waiting time, BooleanSupplier readOnly) {
         this.mount = mount;
+        this.status = status;
+        this.reading = reading;
+        this.time = time;
         this.readOnly = readOnly;
         closed = new AtomicBoolean();
         client = new VolumeClient(event -> {
@@ -72,6 +87,9 @@ final class ScrubView {
 
     private ScrubView(ScrubView live, int nr) {
         mount = live.mount;
+        status = live.status;
+        reading = live.reading;
+        time = live.time;
         readOnly = () -> true;
         closed = live.closed;
         client = live.client;
@@ -88,7 +106,7 @@ final class ScrubView {
 
     /// It changes when the mount has been given up and has registered again. Reads that were planned before fail on sound blocks.
     long rid() {
-        return mount.status().rid();
+        return status.get().rid();
     }
 
     /// Whether this snapshot has to be opened again, because its device belongs to a mount that was given up.
@@ -123,7 +141,7 @@ final class ScrubView {
 
     /// Throws unless the mount works. Otherwise an error says nothing about the volume.
     void requireWorking() {
-        var failure = mount.status().failure();
+        var failure = status.get().failure();
         if (failure != null) throw new IllegalStateException(failure);
     }
 
@@ -144,6 +162,10 @@ final class ScrubView {
                 newest ? tx.horizon() : 0, null, tx.space(), 0, tx.format()));
     }
 
+    long nowNanos() {
+        return time.nowNanos();
+    }
+
     MountChunks chunks() {
         return mount.chunks();
     }
@@ -162,14 +184,14 @@ final class ScrubView {
             var answer = answerOrNull.apply(chunks());
             if (answer != null) return answer;
             requireWorking();
-            LockSupport.parkNanos(LOOK_AGAIN.toNanos());
+            time.park(LOOK_AGAIN.toNanos());
         }
         throw new CancellationException("the mount has ended");
     }
 
     /// False while the copy's device is out.
     boolean readCopy(Copy copy, long firstBlock, MemorySegment into) throws DeviceException {
-        return mount.reading().device(copy.space()).readCopy(copy, firstBlock, into);
+        return reading.device(copy.space()).readCopy(copy, firstBlock, into);
     }
 
     /// Runs an operation on the live volume. False when the file has changed, or the volume is full or read-only.

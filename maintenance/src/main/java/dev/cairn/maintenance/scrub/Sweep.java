@@ -23,7 +23,7 @@ final class Sweep {
     final long id;
     private final ScrubView live;
     private final MemorySegment buffer = Arena.ofAuto().allocate(Window.PIECE_BYTES_MAX, Sizes.BLOCK_BYTES);
-    private volatile long usedNanos = System.nanoTime();
+    private volatile long usedNanos;
     private Window window;
     private ScrubProgress.Builder reached;
     private WindowReader reader;
@@ -31,14 +31,15 @@ final class Sweep {
     Sweep(ScrubView live, long id) {
         this.live = live;
         this.id = id;
+        usedNanos = live.nowNanos();
     }
 
     Duration unusedFor() {
-        return Duration.ofNanos(System.nanoTime() - usedNanos);
+        return Duration.ofNanos(live.nowNanos() - usedNanos);
     }
 
     synchronized Swept step(SweepStep order, long heapBytesMax) {
-        usedNanos = System.nanoTime();
+        usedNanos = live.nowNanos();
         long untilNanos = usedNanos + STEP.toNanos();
         long bytesMax = order.getBytesMax() > 0 ? Math.min(order.getBytesMax(), Integer.MAX_VALUE) : Integer.MAX_VALUE;
         if (reached == null) {
@@ -53,7 +54,7 @@ final class Sweep {
                 do {
                     reader.readNext(result, order.getSkips());
                 } while (reader.hasNext() && result.getShareBytes() < bytesMax && result.getSuspectsCount() == 0
-                        && !result.getIsOut() && System.nanoTime() - untilNanos < 0);
+                        && !result.getIsOut() && live.nowNanos() - untilNanos < 0);
             }
             case REPORTING_SOUND_FILES -> {
                 while (!window.files.isEmpty() && result.getSoundCount() < FILES_PER_STEP) {

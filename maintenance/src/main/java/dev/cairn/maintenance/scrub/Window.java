@@ -112,7 +112,7 @@ final class Window {
         return last;
     }
 
-    /// Collects until the window is full, or until that instant of [System#nanoTime].
+    /// Collects until the window is full, or until that instant of [ScrubView#nowNanos].
     void collect(long heapBytesMax, long shareBytesMax, long untilNanos) {
         if (view == null || (end.getIno() != 0 && !hasData())) {
             nextSnapshot();
@@ -121,7 +121,7 @@ final class Window {
             do {
                 advance();
                 full |= heapBytes >= heapBytesMax || shareBytes >= shareBytesMax;
-            } while (!full && System.nanoTime() - untilNanos < 0);
+            } while (!full && live.nowNanos() - untilNanos < 0);
         }
         if (full) {
             pieces.sort(Comparator.comparingLong(Piece::order));
