@@ -14,7 +14,7 @@ class CoherenceTest extends OnTwoMounts {
     static Stream<String> cases() {
         return Stream.of("emptied_volume", "stale_names", "deleted_while_used", "replaced_files", "removed_names", "lock_files",
                 "open_file_locks", "copies_of_mappings", "growing_mappings", "rewritten_files", "listings_beside_lookups",
-                "direct_writes_beside_mappings", "appends_read_back");
+                "direct_writes_beside_mappings", "appends_read_back", "unchanged_names", "cached_names", "names_in_busy_directories");
     }
 
     @ParameterizedTest

@@ -42,9 +42,13 @@ class LossTest extends OnTwoMounts {
 
     /// Returns when the mount has registered again.
     private void lose() {
-        long rid = mounts.a.client.status().rid();
-        mounts.a.client.submit(new MountEvent.WritesLost(new WritesLostException("the disk lost power")));
-        await().atMost(SOON).until(() -> mounts.a.client.status().rid() != rid && mounts.a.client.status().serving());
+        lose(mounts.a);
+    }
+
+    private static void lose(TwoMounts.Side side) {
+        long rid = side.client.status().rid();
+        side.client.submit(new MountEvent.WritesLost(new WritesLostException("the disk lost power")));
+        await().atMost(SOON).until(() -> side.client.status().rid() != rid && side.client.status().serving());
     }
 
     private Path synced(String name, String contents) throws IOException {
@@ -115,6 +119,28 @@ class LossTest extends OnTwoMounts {
     }
 
     /// The kernel splits a large write, and turns the error of a later piece into a short count.
+    @Test
+    void an_exclusive_mount_drops_names_only_when_it_has_lost_some() throws Exception {
+        synced("old", "x");
+        var alone = mounts.mount(Files.createDirectory(directory.resolve("alone")), true);
+        var old = alone.at.resolve("old");
+        try {
+            var holder = new ProcessBuilder("sleep", "600").redirectInput(old.toFile()).start();
+            try {
+                lose(alone);
+                assertThat(old).exists();
+                assertThat(Files.readSymbolicLink(Path.of("/proc/" + holder.pid() + "/fd/0"))).isEqualTo(old);
+            } finally {
+                holder.destroyForcibly().waitFor();
+            }
+            var renamed = Files.move(old, alone.at.resolve("new"));
+            lose(alone);
+            await().atMost(SOON).until(() -> Files.exists(renamed) == Files.exists(b.resolve("new")));
+        } finally {
+            alone.unmount();
+        }
+    }
+
     @Test
     void a_loss_in_the_middle_of_a_large_write_is_heard() throws Exception {
         var file = synced("large", "");

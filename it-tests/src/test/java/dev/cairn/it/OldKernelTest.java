@@ -29,7 +29,8 @@ class OldKernelTest {
         DebianTool.assumeThere("kmod", "kmod");
         String release = TestVolume.shell("linux.uml --version | grep -o '^[0-9]*\\.[0-9]*'").out().strip();
         String cases = "kernel_features," + (LONG ? String.join(",", CoherenceTest.cases().toList())
-                : "emptied_volume,stale_names,deleted_while_used,growing_mappings,direct_writes_beside_mappings,appends_read_back");
+                : "emptied_volume,stale_names,deleted_while_used,growing_mappings,direct_writes_beside_mappings,appends_read_back,"
+                        + "unchanged_names,cached_names");
 
         var real = seen(TestVolume.program(LIMIT, "bash", "old-kernel.sh", java("-Djava.io.tmpdir=/run", "/run", cases).toArray()));
         var assumed = seen(TestVolume.run(LIMIT, Map.of(),

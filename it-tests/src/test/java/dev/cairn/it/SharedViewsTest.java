@@ -3,7 +3,6 @@ package dev.cairn.it;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.fuse.wire.FuseProtocol;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
@@ -76,14 +75,13 @@ class SharedViewsTest extends OnTwoMounts {
     }
 
     @Test
-    void what_is_known_is_asked_again_once_in_a_lease_at_the_most() throws IOException {
+    void what_is_known_is_asked_again_once_a_second_at_the_most() throws IOException {
         var file = Files.writeString(a.resolve("file"), "x");
         Awaitility.await().until(() -> mounts.a.client.leaseEndNanos() > System.nanoTime());
         Files.readString(file);
         long before = mounts.a.session.requests();
         for (int i = 0; i < 1000; i++) assertThat(Files.size(file)).isOne();
-        int lookups = mounts.a.session.negotiated().minor() < FuseProtocol.MINOR_EPOCH ? 1000 : 0;
-        assertThat(mounts.a.session.requests() - before).isLessThan(lookups + 20);
+        assertThat(mounts.a.session.requests() - before).isLessThan(20);
     }
 
     /// Each has inode groups of its own there: with a common one, every turn would need two locks of the other machine.

@@ -30,6 +30,11 @@ final class TwoMounts implements AutoCloseable {
             this.at = at;
         }
 
+        void unmount() throws Exception {
+            if (!session.stop(ENDS_WITHIN)) throw new AssertionError(at + " did not end");
+            client.stop().toCompletableFuture().get(ENDS_WITHIN.toSeconds(), TimeUnit.SECONDS);
+        }
+
         @Override
         public void registered() {
             registered.complete(null);
@@ -57,26 +62,25 @@ final class TwoMounts implements AutoCloseable {
     TwoMounts(Path a, Path b, long metadataBlocks, long fsid) throws Exception {
         this.fsid = fsid;
         volume = SimulatedVolume.fresh(metadataBlocks, 65_536);
-        this.a = mount(a);
-        this.b = mount(b);
+        this.a = mount(a, false);
+        this.b = mount(b, false);
     }
 
-    private Side mount(Path at) throws Exception {
+    /// @param exclusive the mount caches as if it had the volume for itself
+    Side mount(Path at, boolean exclusive) throws Exception {
         var side = new Side(at);
         side.client = volume.mount(side);
         side.registered.get(60, TimeUnit.SECONDS);
         side.session = FuseSession.start(new FuseSession.Settings(at, MountOptions.of("two-mounts"), Transport.DEV_FUSE, CpuLatency.OFF,
-                fsid, () -> side.client.status().rid(), new FuseSession.Locks(side, side.client::leaseEndNanos, false)),
+                fsid, () -> side.client.status().rid(), new FuseSession.Locks(side, side.client::leaseEndNanos, exclusive)),
                 side.client, side.meters, _ -> {});
         return side;
     }
 
     @Override
     public void close() throws Exception {
-        for (var side : new Side[] {a, b}) {
-            if (!side.session.stop(ENDS_WITHIN)) throw new AssertionError(side.at + " did not end");
-            side.client.stop().toCompletableFuture().get(ENDS_WITHIN.toSeconds(), TimeUnit.SECONDS);
-        }
+        a.unmount();
+        b.unmount();
         volume.close();
     }
 

@@ -159,6 +159,67 @@ def listings_beside_lookups():
     assert stalls <= ROUNDS // 50, f"{stalls} changes have waited for a second"
 
 
+def unchanged_names():
+    os.makedirs(A + "/work")
+    os.mkdir(A + "/point")
+    os.chdir(A + "/work")
+    assert libc.mount(b"scratch", (A + "/point").encode(), b"tmpfs", 0, None) == 0
+    try:
+        put(A + "/point/file", b"kept")
+        with open(A + "/open", "w") as held:
+            for turn in range(10):
+                put(B + "/neighbour", b"")
+                os.unlink(A + "/neighbour")
+                assert os.path.exists(A + "/open") and os.path.exists(A + "/point/file"), turn
+                assert os.readlink(f"/proc/self/fd/{held.fileno()}") == A + "/open", turn
+                assert os.getcwd() == A + "/work", turn
+    finally:
+        os.chdir("/")
+        libc.umount((A + "/point").encode())
+
+
+def replace_and_compare(here, there):
+    os.rename(there + "/name", there + "/old")
+    put(there + "/name", b"new")
+    assert os.lstat(here + "/name").st_ino == os.lstat(there + "/name").st_ino, here
+
+
+def cached_names():
+    # Each way in which a kernel gets a name has a directory of its own: after one change, a directory's names are not cached.
+    ways = {
+        "create": lambda here, there: put(here + "/name", b""),
+        "mkdir": lambda here, there: os.mkdir(here + "/name"),
+        "mknod": lambda here, there: os.mkfifo(here + "/name"),
+        "symlink": lambda here, there: os.symlink("x", here + "/name"),
+        "link": lambda here, there: (put(here + "/x", b""), os.link(here + "/x", here + "/name")),
+        "rename": lambda here, there: (os.makedirs(here + "/x/y"), os.rename(here + "/x/y", here + "/name")),
+        "lookup": lambda here, there: (put(there + "/name", b""), os.stat(here + "/name")),
+        "listing": lambda here, there: (put(there + "/name", b""), os.listdir(here)),
+    }
+    for way, learn in ways.items():
+        os.mkdir((B if way in ("lookup", "listing") else A) + way)
+        learn(A + way, B + way)
+        replace_and_compare(A + way, B + way)
+
+
+def names_in_busy_directories():
+    # A create holds the kernel's lock of its directory, for which the notice about a changed name waits.
+    def create(directory):
+        while not enough.is_set():
+            os.mknod(f"{directory}/{time.monotonic_ns()}")
+
+    for turn in range(ROUNDS // 12):
+        here, there, enough = f"{A}{turn}", f"{B}{turn}", threading.Event()
+        os.mkdir(here)
+        put(here + "/name", b"")
+        creator = pool.submit(create, here)
+        try:
+            replace_and_compare(here, there)
+        finally:
+            enough.set()
+        creator.result()
+
+
 def failure(call, *arguments):
     try:
         call(*arguments)

@@ -205,7 +205,7 @@ final class AdminOrders {
         byte[] name = call.asked.getUndelete().getName().toByteArray();
         call.apply(OperationKind.UNDELETE, tx ->
                 DeletedFiles.undelete(tx, call.asked.getUndelete().getIno(), call.ino(), name, Time.now()));
-        call.request.calls.kernelCache.nameCame(call.ino(), name);
+        call.request.calls.kernelCache.nameChanged(call.ino(), name);
     }
 
     static void forgetDeleted(AdminCall call, AdminReply.Builder reply) {

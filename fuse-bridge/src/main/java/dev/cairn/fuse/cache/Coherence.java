@@ -23,7 +23,8 @@ import java.util.function.LongPredicate;
 import org.agrona.collections.LongArrayList;
 
 /// Keeps what the kernel remembers true while other machines use the volume: what is cached under a lock is dropped before the lock
-/// goes. See [dev.cairn.transaction.mount.MountListener], whose calls arrive here on the mount's thread.
+/// goes. See [dev.cairn.transaction.mount.MountListener], whose calls arrive here on the mount's thread. Names stay, and are
+/// compared before their next use: see [CachedNames].
 ///
 /// The kernel is told on threads of their own, since dropping pages waits for whoever reads them.
 ///
@@ -39,7 +40,10 @@ public final class Coherence {
     /// 256 MiB in [KnownInodes], and some GiB in the kernel.
     private static final long KNOWN_INODES_MAX = 4_000_000;
     private static final int PRUNE_PARTS = 8;
+    /// A name takes about 200 bytes, so these take a twentieth of the heap at most.
+    private static final int CACHED_NAMES_MAX = (int) Math.min(1 << 17, Runtime.getRuntime().maxMemory() / 4096);
 
+    public final CachedNames names = new CachedNames(CACHED_NAMES_MAX, System::nanoTime);
     public final Growth growth;
     public final MappedFiles mappedFiles;
     public final ListingReplies listingReplies = new ListingReplies();
@@ -78,23 +82,30 @@ public final class Coherence {
     public void revoked(long first, long last, boolean keepsReading, Runnable then) {
         growth.revoked(first);
         if (keepsReading) known.shared(first, last);
+        else names.revoked(first, last);
         var cached = keepsReading ? null : known.takeCached(first, last);
         var listingsRead = cached == null ? null : listingReplies.take(first, last);
         if (cached == null || cached.isEmpty() || !tell(() -> {
             if (!listingsRead.isDone()) awaitListings(listingsRead);
-            if (cached.names) kernelCache.namesChanged();
             told(cached.attributes, kernelCache::attributesChanged);
             new PageDrop(cached.pages, then).run();
         })) then.run();
     }
 
     /// A program that pauses between two parts of a listing cannot be told from a kernel that has not read the reply. So the wait is
-    /// short, and the names are dropped again when the listing goes on.
+    /// short.
     private void awaitListings(CompletableFuture<Void> read) {
         awaitingReplies.incrementAndGet();
         read.copy().completeOnTimeout(null, LISTING_READ_WITHIN.toMillis(), TimeUnit.MILLISECONDS).join();
         awaitingReplies.decrementAndGet();
-        if (!read.isDone()) read.thenRun(kernelCache::namesChanged);
+    }
+
+    /// Has the kernel drop names that another machine has changed. It does not wait.
+    public void invalidate(List<CachedNames.Name> changed) {
+        tell(() -> changed.forEach(name -> {
+            if (names.isCurrent(name)) kernelCache.nameChanged(name.dir, name.bytes());
+            name.invalidated.complete(null);
+        }));
     }
 
     /// Whether a lock cannot go before the kernel has read some reply.
@@ -105,8 +116,8 @@ public final class Coherence {
     public void leaseOver() {
         growth.locksLost();
         lapses.incrementAndGet();
+        names.allRevoked();
         tell(() -> {
-            kernelCache.namesChanged();
             known.allShared(cached -> {
                 told(cached.attributes, kernelCache::attributesChanged);
                 // Not the pages: who has one locked may be waiting for the server. read(2) asks for attributes first, and drops them then.
@@ -343,13 +354,10 @@ public final class Coherence {
 
     private void tellLateInodes() {
         tellsLate.set(false);
-        boolean arrived = false;
         for (long ino : List.copyOf(lateInodes)) {
             lateInodes.remove(ino);
-            if (kernelCache.attributesChanged(ino)) arrived = true;
-            else if (known.known(ino)) tellLate(ino);
+            if (!kernelCache.attributesChanged(ino) && known.known(ino)) tellLate(ino);
         }
-        if (arrived) kernelCache.namesChanged();
     }
 
     /// The mount has gone: there is nobody to tell.

@@ -9,7 +9,6 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Tx;
 import java.io.IOException;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.IntSupplier;
 import java.util.function.LongConsumer;
@@ -28,7 +27,7 @@ import org.agrona.collections.LongArrayList;
 public final class KnownInodes {
     private static final int STRIPES = 16;      // readers are as many as cores
     /// Columns: flags and nlookup; the size that the kernel was last told, of regular files; open files that can read, and so map.
-    /// The upper half of the last one is the [#age] at which the kernel was given the inode's name.
+    /// The upper half of the last one is the [#period] in which the kernel was given the inode's name.
     private static final int STATE = 1, SIZE = 2, READERS = 3;
     private static final long ATTRIBUTES = 1, NAMES = 2, PAGES = 4;
     /// Pages were read that have no blocks.
@@ -47,8 +46,6 @@ public final class KnownInodes {
 
     private final InodeTable[] tables = new InodeTable[STRIPES];
     private final IntSupplier period;
-    /// How often the kernel was told to forget names, which it does for the whole mount.
-    private final AtomicInteger namesDropped = new AtomicInteger();
 
     /// Inodes of which the kernel may have something cached.
     static final class Cached {
@@ -56,15 +53,12 @@ public final class KnownInodes {
         final LongArrayList attributes = new LongArrayList();
         /// Contents or listings, and perhaps the rest.
         final LongArrayList pages = new LongArrayList();
-        /// There are names, or it is known of some that they are not there.
-        boolean names;
 
         private void add(InodeTable table, long row) {
             long ino = table.get(row, INO), state = table.get(row, STATE);
             if ((state & CACHED) == 0) return;
             // A file's first READ may be on its way. Dropping pages waits for it, so it is served under the old lock.
             ((state & (PAGES | CUT)) != 0 || table.get(row, SIZE) > 0 ? pages : attributes).addLong(ino);
-            names |= (state & NAMES) != 0;
         }
 
         boolean isEmpty() {
@@ -94,12 +88,8 @@ public final class KnownInodes {
         synchronized (table) {
             long row = table.add(ino);
             table.set(row, STATE, (table.get(row, STATE) & ~ABANDONED) + ONE | ATTRIBUTES | (created ? PRIVATE : 0) | resized(table, row, size));
-            table.set(row, READERS, (long) age() << Integer.SIZE | (int) table.get(row, READERS));
+            table.set(row, READERS, (long) period.getAsInt() << Integer.SIZE | (int) table.get(row, READERS));
         }
-    }
-
-    private int age() {
-        return period.getAsInt() + namesDropped.get();
     }
 
     /// Whether the kernel probably has a valid name and valid attributes of this inode. A wrong guess costs only a request.
@@ -108,7 +98,8 @@ public final class KnownInodes {
         synchronized (table) {
             long row = table.find(ino);
             // Reading and writing end the kernel's trust in the attributes.
-            return row != ABSENT && (table.get(row, STATE) & CACHED) == ATTRIBUTES && (int) (table.get(row, READERS) >> Integer.SIZE) == age();
+            return row != ABSENT && (table.get(row, STATE) & CACHED) == ATTRIBUTES
+                    && (int) (table.get(row, READERS) >> Integer.SIZE) == period.getAsInt();
         }
     }
 
@@ -260,13 +251,11 @@ public final class KnownInodes {
                 table.set(row, STATE, table.get(row, STATE) & ~(CACHED | PRIVATE) | STALE_NAME);
             }
         }
-        if (cached.names) namesDropped.incrementAndGet();
         return cached;
     }
 
     /// Other mounts may get every lock. Delivers what may be cached of any inode, in parts to keep the heap small.
     void allShared(Consumer<Cached> each) {
-        namesDropped.incrementAndGet();
         for (var table : tables) {
             var cached = new Cached();
             synchronized (table) {

@@ -24,6 +24,8 @@ import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.SnapshotNodes;
+import java.util.ArrayList;
+import java.util.List;
 
 /// Serves READDIR and READDIRPLUS, and opens and releases directories. [Listings] has the rules.
 final class ListingCall implements Call, DirectorySink {
@@ -40,6 +42,9 @@ final class ListingCall implements Call, DirectorySink {
     // What the last attempt has done.
     private Listings.Listing listing;
     private boolean atEnd;
+    private boolean tracksNames;
+    /// One for each inode in the reply, or none.
+    private final List<byte[]> trackedNames = new ArrayList<>();
     private boolean dropsCache;
     /// The inodes in the reply are counted as known to the kernel.
     private boolean counted;
@@ -94,6 +99,8 @@ final class ListingCall implements Call, DirectorySink {
     private Listings.Listing attempt(ReadTx tx) {
         listing = calls.listings.resume(handle, Attributes.get(tx, buffer.node()), afterCookie);
         atEnd = true;
+        tracksNames = plus && request.trackNames();
+        trackedNames.clear();
         buffer.beginListing(plus, bytesMax);
         Directories.readdir(tx, buffer.node(), afterCookie, plus, bytesMax / (DIRENT_BYTES_USUAL + (plus ? ENTRY_BYTES : 0)) + 1, this);
         if (atEnd && listing.lacksNames) throw Errno.EIO.failure();
@@ -113,6 +120,7 @@ final class ListingCall implements Call, DirectorySink {
         }
         boolean leavesSnapshot = request.isInSnapshot() && buffer.node() == Inode.ROOT_INO && Directories.isDotDot(name);
         if (!buffer.entry(leavesSnapshot ? SnapshotNodes.DIRECTORY_ST_INO : ino, type, cookie, name, inode)) return false;
+        if (tracksNames && inode != null) trackedNames.add(name);
         listing.add(cookie, name.length);
         return true;
     }
@@ -131,6 +139,9 @@ final class ListingCall implements Call, DirectorySink {
     private void done() {
         counted = true;
         for (int i = 0; i < buffer.given().size(); i++) calls.known.given(buffer.given().getLong(i), buffer.sizeGiven(i), false);
+        for (int i = 0; i < trackedNames.size(); i++) {
+            calls.coherence.names.given(buffer.node(), trackedNames.get(i), buffer.given().getLong(i));
+        }
         if (plus) calls.known.listingGiven(buffer.node());
         else calls.known.pagesGiven(buffer.node());
         if (!buffer.given().isEmpty()) calls.coherence.listingReplies.sent(handle, buffer.node(), buffer.pid());

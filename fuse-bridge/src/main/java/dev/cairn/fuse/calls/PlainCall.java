@@ -3,6 +3,7 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Xattrs;
@@ -12,6 +13,7 @@ import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.filesystem.values.Time;
+import dev.cairn.fuse.cache.CachedNames;
 import dev.cairn.fuse.cache.FileHandles.OpenFile;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
@@ -40,6 +42,9 @@ final class PlainCall implements Call {
     /// A name that was looked up is not there.
     private boolean absent;
     private boolean created;
+    /// The name that the request looks up, makes or renames, and the new name of a rename.
+    private byte[] name, newName;
+    private boolean tracksName, exchanges;
     /// An xattr of a file without a name has changed. A crash takes such a file anyway, and its link commits.
     private boolean nameless;
     private OpenFile opened;
@@ -65,6 +70,8 @@ final class PlainCall implements Call {
         if (kind == OperationKind.READLINK) calls.accessTimes.read(request, kind, this::look, _ -> done());
         else if (kind.hold() == Hold.READ) request.read(kind, this::look, _ -> done());
         else runToEnd();
+        if (kind == OperationKind.GETATTR && !request.isInSnapshot() && calls.coherence.names.isSuspect(buffer.node()))
+            new NameValidation(request, calls.coherence.names).validate(buffer.node());
         if (moved != 0) calls.kernelCache.listingChanged(moved);
         if (movedBack != 0) calls.kernelCache.listingChanged(movedBack);
         if (absent) replyAbsent();
@@ -89,7 +96,7 @@ final class PlainCall implements Call {
 
     private void replyAbsent() {
         if (SnapshotCall.namesDirectory(buffer)) new SnapshotCall(request).serve();
-        else if (calls.settings.cache().names()) buffer.replyNoEntry();
+        else if (calls.settings.cache().missingNames()) buffer.replyNoEntry();
         else throw Errno.ENOENT.failure();
     }
 
@@ -132,7 +139,7 @@ final class PlainCall implements Call {
         long node = buffer.node();
         switch (buffer.opcode()) {
             case LOOKUP -> {
-                var inode = Namespace.find(tx, node, buffer.name(0));
+                var inode = Namespace.find(tx, node, entryName(0));
                 absent = inode == null;
                 if (inode != null) buffer.replyEntry(inode);
             }
@@ -169,18 +176,17 @@ final class PlainCall implements Call {
         switch (buffer.opcode()) {
             case SETATTR -> setattr(tx);
             case SYMLINK -> {
-                var name = buffer.name(0);
-                buffer.replyEntry(Namespace.symlink(tx, node, name, buffer.name(name.length + 1),
+                buffer.replyEntry(Namespace.symlink(tx, node, entryName(0), buffer.name(name.length + 1),
                         new Creator(buffer.uid(), buffer.gid(), 0), now));
             }
             case MKNOD -> {
                 buffer.need(MKNOD_BYTES);
-                buffer.replyEntry(Namespace.mknod(tx, node, buffer.name(MKNOD_BYTES), buffer.argU32(MKNOD_MODE), buffer.argU32(MKNOD_RDEV),
+                buffer.replyEntry(Namespace.mknod(tx, node, entryName(MKNOD_BYTES), buffer.argU32(MKNOD_MODE), buffer.argU32(MKNOD_RDEV),
                         caller(MKNOD_UMASK), now));
             }
             case MKDIR -> {
                 buffer.need(MKDIR_BYTES);
-                buffer.replyEntry(Namespace.mkdir(tx, node, buffer.name(MKDIR_BYTES), buffer.argU32(MKDIR_MODE), caller(MKDIR_UMASK), now));
+                buffer.replyEntry(Namespace.mkdir(tx, node, entryName(MKDIR_BYTES), buffer.argU32(MKDIR_MODE), caller(MKDIR_UMASK), now));
             }
             case CREATE -> create(tx);
             case TMPFILE -> {
@@ -194,7 +200,7 @@ final class PlainCall implements Call {
             }
             case LINK -> {
                 buffer.need(LINK_BYTES);
-                var inode = Namespace.link(tx, buffer.argU64(LINK_OLD_NODE), node, buffer.name(LINK_BYTES), now);
+                var inode = Namespace.link(tx, buffer.argU64(LINK_OLD_NODE), node, entryName(LINK_BYTES), now);
                 linked = inode.ino;
                 buffer.replyEntryOfOld(inode);
             }
@@ -214,6 +220,13 @@ final class PlainCall implements Call {
         return outcome;
     }
 
+    /// Reads the name for which the reply gives the kernel an entry.
+    private byte[] entryName(int at) {
+        name = buffer.name(at);
+        tracksName = !Directories.isDot(name) && !Directories.isDotDot(name) && request.trackNames();
+        return name;
+    }
+
     /// The kernel has applied the umask unless it was told not to.
     private Creator caller(int umaskAt) {
         int umask = calls.has(DONT_MASK) ? buffer.argU32(umaskAt) & 0777 : 0;
@@ -222,10 +235,9 @@ final class PlainCall implements Call {
 
     private void create(Tx tx) {
         buffer.need(CREATE_BYTES);
-        var name = buffer.name(CREATE_BYTES);
         Inode inode;
         try {
-            inode = Namespace.create(tx, buffer.node(), name, buffer.argU32(CREATE_MODE), caller(CREATE_UMASK), now);
+            inode = Namespace.create(tx, buffer.node(), entryName(CREATE_BYTES), buffer.argU32(CREATE_MODE), caller(CREATE_UMASK), now);
             created = true;
             buffer.replyEntry(inode);
         } catch (Errno.Failure e) {
@@ -301,17 +313,20 @@ final class PlainCall implements Call {
         buffer.need(namesAt);
         var from = buffer.name(namesAt);
         var to = buffer.name(namesAt + from.length + 1);
+        name = from;
+        newName = to;
+        exchanges = (flags & Flags.RENAME_EXCHANGE) != 0;
         long fromDir = buffer.node(), toDir = buffer.argU64(RENAME_NEW_DIR);
         var replaced = Namespace.rename(tx, fromDir, from, toDir, to, flags, new Creator(buffer.uid(), buffer.gid(), 0, acls), now);
         if (replaced != null) lost(replaced);
         if (calls.settings.cache().shared() && (StickyBit.isSet(tx, fromDir) || toDir != fromDir && StickyBit.isSet(tx, toDir))) {
-            var target = (flags & Flags.RENAME_EXCHANGE) != 0 ? Namespace.lookup(tx, fromDir, from) : replaced;
+            var target = exchanges ? Namespace.lookup(tx, fromDir, from) : replaced;
             requireJudged(StickyBit.ifProtected(buffer, tx, fromDir, Namespace.lookup(tx, toDir, to)),
                     StickyBit.ifProtected(buffer, tx, toDir, target));
         }
         if (toDir == fromDir) return;
         moved = directoryNumber(Namespace.lookup(tx, toDir, to));
-        if ((flags & Flags.RENAME_EXCHANGE) != 0) movedBack = directoryNumber(Namespace.lookup(tx, fromDir, from));
+        if (exchanges) movedBack = directoryNumber(Namespace.lookup(tx, fromDir, from));
         // Telling the kernel of a new parent may wait.
         if (moved != 0 || movedBack != 0) request.mayWait();
     }
@@ -366,11 +381,33 @@ final class PlainCall implements Call {
             }
             default -> {}
         }
+        if (calls.settings.cache().shared() && outcome == Outcome.DONE) noteNames(calls.coherence.names, buffer.node());
         if (doubtful != null) calls.stickyBit.done(doubtful);
         if (linked != 0) calls.known.linked(linked);
         if (unlinked != null && calls.known.unlinked(unlinked.ino)) calls.reclaimer.delete(unlinked.ino);
         else if (unlinked != null) calls.coherence.unlinkedHere(unlinked);
         if (truncated != 0) calls.reclaimer.truncate(truncated);
+    }
+
+    private void noteNames(CachedNames cached, long dir) {
+        switch (buffer.opcode()) {
+            case LOOKUP -> {
+                if (tracksName && !absent) cached.given(dir, name, buffer.given().getLong(0));
+            }
+            case CREATE, SYMLINK, MKNOD, MKDIR, LINK -> {
+                if (tracksName) cached.given(dir, name, buffer.given().getLong(0));
+                else cached.removed(dir, name);
+            }
+            case UNLINK, RMDIR -> cached.removed(dir, buffer.name(0));
+            case RENAME, RENAME2 -> {
+                long toDir = buffer.argU64(RENAME_NEW_DIR);
+                cached.renamed(dir, name, toDir, newName, exchanges);
+                // Either directory may have become suspect just now, with its attributes still on their way to the kernel.
+                if (cached.isSuspect(dir)) calls.kernelCache.attributesChanged(dir);
+                if (cached.isSuspect(toDir)) calls.kernelCache.attributesChanged(toDir);
+            }
+            default -> {}
+        }
     }
 
     @Override

@@ -85,7 +85,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     Request(Calls calls, ReplyLine line) {
         this.calls = calls;
         this.line = line;
-        buffer = new RequestBuffer(calls.settings.cache(), calls.known::mayHaveHolePages, calls.losses::hasHandleWithLostLock);
+        buffer = new RequestBuffer(calls.settings.cache(), calls.known::mayHaveHolePages,
+                ino -> calls.losses.hasHandleWithLostLock(ino) || calls.coherence.names.isSuspect(ino));
         lossCheck = new LossCheck(calls.losses, buffer);
         watched = calls.kills.watch(line);
         operation = new RequestOperation(this, watched);
@@ -383,6 +384,15 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     /// null. A thread that woke up only to reply would cost a tenth of an fsync's time.
     void replyAfter(CompletableFuture<Errno> last) {
         awaited = last;
+    }
+
+    /// Decides, within an attempt, whether the kernel may cache the reply's names although other machines can change them. If so, the
+    /// operation's `done` has to note each of them in [dev.cairn.fuse.cache.CachedNames].
+    boolean trackNames() {
+        var cache = calls.settings.cache();
+        boolean tracked = cache.shared() && cache.names() && snapshot == null && calls.coherence.names.admits(buffer.node());
+        buffer.trackNames(tracked);
+        return tracked;
     }
 
     void replyPayload(long bytes) {

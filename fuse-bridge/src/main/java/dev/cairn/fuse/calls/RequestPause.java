@@ -31,6 +31,7 @@ public final class RequestPause {
     private static final Duration BETWEEN_ATTEMPTS = Duration.ofMillis(500);
     private static final Duration EARLY_DROP_WITHIN = Duration.ofSeconds(30);
     private static final Duration LOOK_AGAIN = Duration.ofMillis(1);
+    private static final Duration NAMES_LOOK_AGAIN = Duration.ofMillis(50);
     private static final Duration NOTICE_BLOCKED_AFTER = Duration.ofMillis(20);
     private static final Duration REPLIES_READ_WITHIN = Duration.ofSeconds(1);
     /// Further requests stay with the kernel.
@@ -88,6 +89,10 @@ public final class RequestPause {
     }
 
     private boolean attempt(Duration patience) throws IOException {
+        // The successor does not know which names the kernel has, so they expire first. Programs go on meanwhile.
+        while (calls.coherence.names.suspend().isPositive()) {
+            LockSupport.parkNanos(NAMES_LOOK_AGAIN.toNanos());
+        }
         if (!readers.pause(patience)) {
             return false;
         }
@@ -106,7 +111,7 @@ public final class RequestPause {
             serveWhatBlocksNotices();
         } while (!(isQuiet() && arePagesDropped() && calls.kernelCache.blocking.close()));
         if (isShared()) {
-            dropAttributesAndNames();
+            dropAttributes();
         }
         return true;
     }
@@ -194,14 +199,13 @@ public final class RequestPause {
         sweep.dropPages(ino, held.stream().filter(request -> request.ino == ino && request.locked != null).map(Held::locked));
     }
 
-    private void dropAttributesAndNames() throws IOException {
+    private void dropAttributes() throws IOException {
         lateInodes = sweep.dropAttributes();
         new Poll(REPLIES_READ_WITHIN, LOOK_AGAIN).until(() -> {
             read(false);
             lateInodes.removeIf(ino -> !calls.known.known(ino) || calls.kernelCache.attributesChanged(ino));
             return lateInodes.isEmpty();
         });
-        calls.kernelCache.namesChanged();
     }
 
     /// The mount serves on in this program.
@@ -209,6 +213,7 @@ public final class RequestPause {
         if (isShared()) {
             calls.coherence.mappedFiles.allDropped();
         }
+        calls.coherence.names.resume();
         calls.kernelCache.blocking.reopen();
         calls.longWaits.thaw();
         calls.kills.setPaused(false);

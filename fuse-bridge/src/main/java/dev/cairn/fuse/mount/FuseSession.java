@@ -182,7 +182,7 @@ public final class FuseSession {
     }
 
     private void listen(Settings settings) {
-        if (settings.locks() != null) settings.locks().listener.serves(calls.coherence, calls.losses);
+        if (settings.locks() != null) settings.locks().listener.serves(calls);
     }
 
     public Losses losses() {

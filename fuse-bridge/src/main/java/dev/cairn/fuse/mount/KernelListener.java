@@ -1,7 +1,8 @@
 package dev.cairn.fuse.mount;
 
+import dev.cairn.filesystem.Keys;
 import dev.cairn.fuse.cache.Coherence;
-import dev.cairn.fuse.calls.Losses;
+import dev.cairn.fuse.calls.Calls;
 import dev.cairn.transaction.mount.Loss;
 import dev.cairn.transaction.mount.MountListener;
 import java.util.function.Consumer;
@@ -12,12 +13,12 @@ public abstract class KernelListener implements MountListener {
     private static final long[] NONE = {};
 
     private volatile Coherence kernel;
-    private volatile Losses losses;
+    private volatile Calls calls;
 
     /// Before the first request is served.
-    final void serves(Coherence kernel, Losses losses) {
-        this.losses = losses;
-        this.kernel = kernel;
+    final void serves(Calls calls) {
+        this.calls = calls;
+        kernel = calls.coherence;
     }
 
     @Override
@@ -30,7 +31,10 @@ public abstract class KernelListener implements MountListener {
     public final void lost(Loss loss) {
         if (kernel == null) return;
         // First: dropping pages writes back what a mapping has stored under a lock that is lost.
-        losses.record(loss);
+        calls.losses.record(loss);
+        // Only a shared volume keeps track of the kernel's names: see docs/design/names.md.
+        boolean lostNames = loss.items().stream().anyMatch(key -> key.zone() == Keys.ZONE_FS && key.type() == Keys.ENTRY);
+        if (lostNames && !calls.settings.cache().shared()) calls.kernelCache.dropAllNames();
         kernel.lost();
     }
 

@@ -38,18 +38,18 @@ public final class KernelCache {
             log.error("the cached listing of directory {} may be wrong until the directory changes: {}", dir, Libc.reason(errno));
     }
 
-    /// No cached name counts any more, also of what is not there: each is looked up when it is next used. Waits for nobody.
-    public void namesChanged() {
-        // Such a kernel caches no names of a shared volume, and others only until the lease ends.
+    /// As [#nameChanged] for every name, so working directories and mounts below the volume go too. Waits for nobody.
+    public void dropAllNames() {
+        // The names of such a kernel end with the lease.
         if (minor < MINOR_EPOCH) return;
         long result = Libc.write(fd, notice(NOTIFY_INC_EPOCH, OUT_HEADER_BYTES), OUT_HEADER_BYTES);
         if (result < 0 && !isGone(-result)) log.error("names have changed; what the kernel has cached stays wrong until it asks again: {}",
                 Libc.reason((int) -result));
     }
 
-    /// A directory has a new name, which the kernel has not made and may know to be missing. Waits for calls in this directory that are
-    /// under way, so call it on an I/O thread.
-    public void nameCame(long dir, byte[] name) {
+    /// A name has come, gone or got another inode, and this kernel has not done that. It drops its entry, and unmounts what is mounted
+    /// there. Waits for calls in this directory that are under way, so call it on an I/O thread.
+    public void nameChanged(long dir, byte[] name) {
         int bytes = OUT_HEADER_BYTES + NOTIFY_INVAL_ENTRY_NAME + name.length + 1;
         try (var arena = Arena.ofConfined()) {
             var out = arena.allocate(bytes, 8);
@@ -60,7 +60,7 @@ public final class KernelCache {
             MemorySegment.copy(name, 0, out, ValueLayout.JAVA_BYTE, OUT_HEADER_BYTES + NOTIFY_INVAL_ENTRY_NAME, name.length);
             long result = blocking.send(dir, () -> Libc.write(fd, out, bytes));
             if (result < 0 && result != -Libc.ENOENT && !isGone(-result))
-                log.error("directory {} has a new name; the kernel may go on saying that it is missing: {}", dir, Libc.reason((int) -result));
+                log.error("a name in directory {} has changed, but the kernel keeps the old entry: {}", dir, Libc.reason((int) -result));
         }
         attributesChanged(dir);
     }

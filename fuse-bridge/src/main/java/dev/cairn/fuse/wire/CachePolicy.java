@@ -1,5 +1,6 @@
 package dev.cairn.fuse.wire;
 
+import java.time.Duration;
 import java.util.function.LongSupplier;
 
 /// How long the kernel may remember what it was told, in one place.
@@ -15,6 +16,8 @@ import java.util.function.LongSupplier;
 ///               written is read back without a request
 /// @param nameNanosMax a shorter time for names; null if there is none
 public record CachePolicy(LongSupplier nanos, boolean names, boolean shared, LongSupplier nameNanosMax) {
+    /// It is short because a call may have to wait it out: see docs/design/names.md.
+    public static final Duration SHARED_NAME_TIMEOUT = Duration.ofSeconds(1);
     /// Eleven days and a half: for ever, and far from every overflow in the kernel's jiffies.
     private static final long FOR_EVER = 1_000_000_000_000_000L;
 
@@ -31,7 +34,7 @@ public record CachePolicy(LongSupplier nanos, boolean names, boolean shared, Lon
 
     /// @param leaseEndNanos when the lease ends, as [System#nanoTime]
     public static CachePolicy shared(LongSupplier leaseEndNanos) {
-        return new CachePolicy(() -> Math.max(0, leaseEndNanos.getAsLong() - System.nanoTime()), true, true, null);
+        return new CachePolicy(() -> Math.max(0, leaseEndNanos.getAsLong() - System.nanoTime()), true, true, SHARED_NAME_TIMEOUT::toNanos);
     }
 
     /// The kernel remembers what it reads, and asks for everything else: for mounts on which a change can have been made and
@@ -40,15 +43,19 @@ public record CachePolicy(LongSupplier nanos, boolean names, boolean shared, Lon
         return new CachePolicy(() -> 0, false, shared, null);
     }
 
-    /// What this kernel cannot be told to forget it does not remember.
+    /// An exclusive mount's names need no end on a kernel that can drop them all after a loss.
     public CachePolicy with(InitNegotiation negotiated) {
-        if (negotiated.minor() >= FuseProtocol.MINOR_EPOCH) return new CachePolicy(nanos, names, shared, null);
-        return shared ? new CachePolicy(nanos, false, true, null) : this;
+        return shared || negotiated.minor() < FuseProtocol.MINOR_EPOCH ? this : new CachePolicy(nanos, names, false, null);
     }
 
-    /// A number that changes well before what is told now expires: under a lease about every two seconds.
+    /// Whether the kernel may remember that a name is missing. On a shared volume only names that exist are tracked.
+    public boolean missingNames() {
+        return names && !shared;
+    }
+
+    /// A number that changes well before a name that is told now expires: after half a second, or two seconds under a lease alone.
     public int period() {
-        return shared || nameNanosMax != null ? (int) (System.nanoTime() >> 31) : 0;
+        return nameNanosMax == null ? 0 : (int) (System.nanoTime() >> (shared ? 29 : 31));
     }
 
     long attributeNanos() {

@@ -22,6 +22,8 @@ final class ReplyEncoder {
     /// See [RequestBuffer#inSnapshot].
     long nodePrefix, inoPrefix;
     boolean cacheable = true;
+    /// See [RequestBuffer#trackNames].
+    boolean namesTracked;
     private final LongPredicate mayHaveDirtyPages;
     /// The inodes whose attributes the kernel has to ask for each time.
     private final LongPredicate attributesUncached;
@@ -38,10 +40,16 @@ final class ReplyEncoder {
     int entry(MemorySegment out, long at, Inode inode, boolean changed) {
         put64(ENTRY_NODE, nodePrefix | inode.ino);
         put64(ENTRY_GENERATION, 0);         // inode numbers are never reused
-        valid(ENTRY_VALID, ENTRY_VALID_NSEC, cache.nameNanos());
+        valid(ENTRY_VALID, ENTRY_VALID_NSEC, nameNanos());
         valid(ENTRY_ATTR_VALID, ENTRY_ATTR_VALID_NSEC, attributeNanos(inode, changed));
         attributes(ENTRY_ATTR, inode);
         return copy(out, at, ENTRY_BYTES);
+    }
+
+    private long nameNanos() {
+        // The names in a snapshot never change.
+        if (nodePrefix != 0) return cache.attributeNanos();
+        return cache.shared() && !namesTracked ? 0 : cache.nameNanos();
     }
 
     /// Says that there is no such name, and that the kernel may remember it.

@@ -98,6 +98,7 @@ public final class RequestBuffer implements DirectorySink {
         node = in.get(U64, inAt + IN_NODE);
         encoder.nodePrefix = encoder.inoPrefix = 0;
         encoder.cacheable = true;
+        encoder.namesTracked = false;
         uid = in.get(U32, inAt + IN_UID);
         gid = in.get(U32, inAt + IN_GID);
         pid = in.get(U32, inAt + IN_PID);
@@ -201,6 +202,11 @@ public final class RequestBuffer implements DirectorySink {
         bodyBytes = 0;
         given.clear();
         sizes.clear();
+    }
+
+    /// The kernel may cache a name of a shared volume only if the caller keeps track of it.
+    public void trackNames(boolean tracked) {
+        encoder.namesTracked = tracked;
     }
 
     /// The inodes that the kernel learns of by this reply, each as often as it is there.

@@ -19,7 +19,7 @@ class KernelCacheTest {
         int[] pair = MountCalls.socketPair(MountCalls.SOCK_SEQPACKET);
         try (var arena = Arena.ofConfined()) {
             var cache = new KernelCache(pair[0], minor);
-            cache.namesChanged();
+            cache.dropAllNames();
             cache.attributesChanged(1);
             Libc.close(pair[0]);
             return Libc.read(pair[1], arena.allocate(100), 100);

@@ -10,14 +10,15 @@ final class RestartSteps {
 
     private RestartSteps() {}
 
-    static void between(Run run) throws IOException {
-        start(run).join();
+    static void between(Run run) throws Exception {
+        int node = anyNode(run);
+        PathSteps.keptThrough(run, node, _ -> start(run, node).join());
         compare(run);
     }
 
     static void during(Run run) throws Exception {
         var kinds = Steps.common().stream().filter(kind -> !NEED_NODES.contains(kind.name())).toList();
-        var restart = start(run);
+        var restart = start(run, anyNode(run));
         while (!restart.result().isDone()) {
             var kind = run.anyOf(kinds);
             run.beginStep("(restart) " + kind.name(), run.random.split());
@@ -27,10 +28,14 @@ final class RestartSteps {
         compare(run);
     }
 
-    private static Task start(Run run) throws IOException {
+    private static int anyNode(Run run) throws IOException {
         CopySteps.makeWhole(run);
         int node = run.anyNode();
         run.note("node", node);
+        return node;
+    }
+
+    private static Task start(Run run, int node) {
         return Task.start(() -> run.nodes.cairn(node, "restart", "--state", run.nodes.state(node).dir()).orFail());
     }
 

@@ -38,6 +38,7 @@ final class Steps {
             new Kind("exchange-directories", 4, NameSteps::exchangeDirectories),
             new Kind("attributes", 10, NameSteps::attributes),
             new Kind("listing", 2, NameSteps::listing),
+            new Kind("kept-paths", 3, PathSteps::besideChanges),
             new Kind("range-locks", 5, LockSteps::rangeLocks),
             new Kind("counter", 2, LockSteps::counter),
             new Kind("retain", 6, RetentionSteps::retain),
@@ -110,7 +111,7 @@ final class Steps {
     /// A whole round on a cluster takes minutes. This one has the cluster's own kinds but the slowest, among a few of the common ones.
     static List<Kind> shortOnCluster() {
         var common = Stream.of("write", "direct-write", "mapped-write", "append", "fallocate", "read", "create", "rename", "snapshot",
-                "compare-snapshot", "release", "fill").map(Steps::kind);
+                "compare-snapshot", "release", "fill", "kept-paths").map(Steps::kind);
         return Stream.concat(common, OF_CLUSTER.stream().filter(kind -> !kind.name.equals("recover")))
                 .map(kind -> new Kind(kind.name, Math.ceilDiv(kind.perRound, 4), kind.action)).toList();
     }
