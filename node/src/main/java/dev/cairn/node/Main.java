@@ -3,6 +3,7 @@ package dev.cairn.node;
 import dev.cairn.linux.Architecture;
 import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.config.HeapSize;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.restart.Successor;
@@ -22,6 +23,7 @@ public final class Main {
         try {
             if (runsNode(List.of(args))) ServiceCalls.markAllThreadsAsIoFlushers();
             code = switch (args.length == 0 ? "" : args[0]) {
+                case "heap-size" -> printHeapSize(args[1]);
                 case "train-node" -> Training.run(true);
                 case "train-commands" -> Training.run(false);
                 // `node`, for a command that waits for it: without the option parser, which takes a fifth of a node's start.
@@ -45,6 +47,16 @@ public final class Main {
         }
         // Libraries have threads that would keep the process.
         System.exit(code);
+    }
+
+    private static int printHeapSize(String text) {
+        try {
+            System.out.println(HeapSize.forJvm(text));
+            return Cairn.OK;
+        } catch (IllegalArgumentException e) {
+            System.err.println("cairn: " + StateDirectory.HEAP_VARIABLE + ": " + e.getMessage());
+            return Cairn.FAILED;
+        }
     }
 
     private static boolean runsNode(List<String> args) {

@@ -1,16 +1,14 @@
 package dev.cairn.text;
 
 import java.time.Duration;
-import java.time.temporal.ChronoUnit;
-import java.util.List;
-import java.util.Optional;
+import java.util.ArrayList;
+import java.util.Locale;
 import java.util.regex.Pattern;
 
 /// Lengths of time for people.
 public final class Ages {
-    private static final Pattern PARTS =
-            Pattern.compile("(?:(\\d{1,10}) *d *)?(?:(\\d{1,10}) *h *)?(?:(\\d{1,10}) *min *)?(?:(\\d{1,10}) *s)?");
-    private static final List<ChronoUnit> UNITS = List.of(ChronoUnit.DAYS, ChronoUnit.HOURS, ChronoUnit.MINUTES, ChronoUnit.SECONDS);
+    public static final String WANTED = "want a number with seconds, minutes, hours, days, weeks, months or years, as in 90 days";
+    private static final Pattern PART = Pattern.compile("\\G\\h*([0-9]*\\.?[0-9]+(?:e[0-9]{1,3})?)\\h*([a-z]+|$)\\h*");
 
     private Ages() {}
 
@@ -25,16 +23,52 @@ public final class Ages {
         return age.toMinutes() > 0 ? age.toMinutes() + " min" : Math.max(0, age.toSeconds()) + " s";
     }
 
-    /// Reads what [#text] writes, with or without the spaces. A bare number is seconds.
-    public static Optional<Duration> parse(String text) {
-        var parts = PARTS.matcher(text.strip().matches("\\d+") ? text.strip() + "s" : text.strip());
-        if (text.isBlank() || !parts.matches()) {
-            return Optional.empty();
+    /// The reader of all durations: numbers with units from the longest to the shortest, as in `1.5 years` or `1h30min`.
+    /// Throws IllegalArgumentException with the cause, and [AmbiguousValue] for a number without a unit.
+    public static Duration parse(String text) {
+        var words = text.strip().toLowerCase(Locale.ROOT).replaceFirst("^\\+", "");
+        var units = new ArrayList<String>();
+        double millis = 0;
+        int end = 0;
+        for (var part = PART.matcher(words); part.find(); end = part.end()) {
+            var unit = part.group(2);
+            if (unitNanos(unit) == 0 || (!units.isEmpty() && (unit.isEmpty() || unitNanos(unit) >= unitNanos(units.getLast())))) {
+                break;
+            }
+            units.add(unit);
+            millis += Double.parseDouble(part.group(1)) * unitNanos(unit) / 1e6;
         }
-        var sum = Duration.ZERO;
-        for (int i = 0; i < UNITS.size(); i++) {
-            sum = parts.group(i + 1) == null ? sum : sum.plus(Long.parseLong(parts.group(i + 1)), UNITS.get(i));
+        if (units.isEmpty() || end < words.length()) {
+            throw new IllegalArgumentException("'%s' is not a duration: %s"
+                    .formatted(text, AmbiguousValue.hasComma(text) ? AmbiguousValue.NO_COMMA : WANTED));
         }
-        return Optional.of(sum);
+        long rounded = Math.round(millis);
+        if (millis > 0 && units.contains("")) {
+            throw new AmbiguousValue(text, "it has no unit; " + WANTED, rounded);
+        }
+        // Hours before it or seconds behind it show that m means minutes.
+        if (millis > 0 && units.contains("m") && !units.contains("h") && !units.contains("s")) {
+            throw new AmbiguousValue(text, "m may mean minutes or months, so write min or months", rounded);
+        }
+        AmbiguousValue.refuseThousands(text, rounded);
+        return Duration.ofMillis(rounded);
+    }
+
+    /// Months and years have their greatest length, so nothing expires before the calendar says so. An unknown unit gives 0.
+    private static long unitNanos(String unit) {
+        var length = switch (unit) {
+            case "ns", "nano", "nanos", "nanosecond", "nanoseconds" -> Duration.ofNanos(1);
+            case "us", "micro", "micros", "microsecond", "microseconds" -> Duration.ofNanos(1000);
+            case "", "ms", "milli", "millis", "millisecond", "milliseconds" -> Duration.ofMillis(1);
+            case "s", "sec", "secs", "second", "seconds" -> Duration.ofSeconds(1);
+            case "m", "min", "mins", "minute", "minutes" -> Duration.ofMinutes(1);
+            case "h", "hr", "hrs", "hour", "hours" -> Duration.ofHours(1);
+            case "d", "day", "days" -> Duration.ofDays(1);
+            case "w", "week", "weeks" -> Duration.ofDays(7);
+            case "mo", "month", "months" -> Duration.ofDays(31);
+            case "y", "yr", "yrs", "year", "years" -> Duration.ofDays(366);
+            default -> Duration.ZERO;
+        };
+        return length.toNanos();
     }
 }

@@ -14,6 +14,14 @@ public final class Bytes {
 
     /// Throws IllegalArgumentException that says what is wrong with the text. A fraction is rounded down to whole bytes.
     public static long parse(String text) {
+        long bytes = parseLiterally(text);
+        AmbiguousValue.refuseThousands(text, bytes);
+        return bytes;
+    }
+
+    /// Takes `1.000G` as one GiB. A node reads its file so, because a file that it has started with must go on working.
+    public static long parseLiterally(String text) {
+        if (AmbiguousValue.hasComma(text)) throw new IllegalArgumentException("'" + text + "' is not a size: " + AmbiguousValue.NO_COMMA);
         var match = SIZE.matcher(text.strip());
         if (!match.matches()) throw new IllegalArgumentException("'" + text + "' is not a size: want a number followed by K, M, G, T or P, as in 64G or 1.5T");
         try {
@@ -29,7 +37,12 @@ public final class Bytes {
 
     /// Bytes per second: a size, with or without `/s`.
     public static long parseRate(String text) {
-        return parse(text.strip().replaceFirst("/s$", ""));
+        var size = text.strip().replaceFirst("(?i)\\h*/\\h*s(ec)?$", "");
+        var inBytes = "rates are in bytes, so write 100M for 100 MiB a second, or 12M for 100 Mbit";
+        if (size.matches(".*([Bb]its?|bps)")) throw new IllegalArgumentException("'" + text + "' counts bits: " + inBytes);
+        long bytes = parse(size);
+        if (size.matches(".*(?i:[KMGTP]i?)b")) throw new AmbiguousValue(text, "a small b may mean bits; " + inBytes, bytes);
+        return bytes;
     }
 
     /// Rounded to a tenth, for people: 1536 is `1.5K`.

@@ -8,17 +8,21 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
+import com.typesafe.config.ConfigOriginFactory;
 import com.typesafe.config.ConfigRenderOptions;
 import java.io.IOException;
 import java.nio.charset.Charset;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.function.Supplier;
+import java.util.regex.Pattern;
 
 /// Reads configuration files as editors save them: UTF-8 or UTF-16, with any line ends.
 ///
 /// Bytes of other encodings do no harm in comments. In a value they are refused, since a guess could name the wrong file.
 public final class ConfigText {
     private static final char UNDECODABLE = 0xfffd;
+    private static final Pattern NUMBER_WITH_COMMA = Pattern.compile("[^#/\"]*[=:]\\h*([0-9.]+,[0-9][\\w ,.%]*)");
 
     private ConfigText() {}
 
@@ -54,7 +58,7 @@ public final class ConfigText {
 
     /// Throws ConfigException. Substitutions are not resolved yet.
     public static Config parse(String text) {
-        return checked(ConfigFactory.parseString(text, TrustedIncludes.OPTIONS));
+        return checked(text, () -> ConfigFactory.parseString(text, TrustedIncludes.OPTIONS));
     }
 
     /// As [#parse]. A file in UTF-8 may include others by relative names.
@@ -62,10 +66,29 @@ public final class ConfigText {
         byte[] bytes = Files.readAllBytes(file);
         var text = decode(bytes);
         boolean isUtf8 = text.equals(new String(bytes, UTF_8));
-        return isUtf8 ? checked(ConfigFactory.parseFile(file.toFile(), TrustedIncludes.OPTIONS)) : parse(text);
+        return isUtf8 ? checked(text, () -> ConfigFactory.parseFile(file.toFile(), TrustedIncludes.OPTIONS)) : parse(text);
     }
 
-    private static Config checked(Config config) {
+    /// A comma ends a setting, so the parser takes the rest of `1,5 years` for a key, and blames the next line.
+    private static ConfigException namingComma(String text, ConfigException.Parse complaint) {
+        var lines = text.lines().toList();
+        for (int i = 0; i < lines.size(); i++) {
+            var value = NUMBER_WITH_COMMA.matcher(lines.get(i));
+            if (value.lookingAt()) {
+                return new ConfigException.Parse(ConfigOriginFactory.newSimple().withLineNumber(i + 1),
+                        "'" + value.group(1).strip() + "' has a comma: " + AmbiguousValue.NO_COMMA, complaint);
+            }
+        }
+        return complaint;
+    }
+
+    private static Config checked(String text, Supplier<Config> parser) {
+        Config config;
+        try {
+            config = parser.get();
+        } catch (ConfigException.Parse e) {
+            throw namingComma(text, e);
+        }
         config.root().forEach((name, value) -> {
             if (value.render(ConfigRenderOptions.concise()).indexOf(UNDECODABLE) >= 0) {
                 throw new ConfigException.BadValue(value.origin(), name, "it has characters that are not UTF-8: save the file as UTF-8");

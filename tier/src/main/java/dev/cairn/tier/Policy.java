@@ -159,7 +159,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             var releaseAfter = values.lifetime("release.after", "never");
             var release = new Releasing(releaseAfter.equals(FOREVER) ? null : releaseAfter, percent(config, "release.keep-free"),
                     values.number("release.copies", TierDirectory.INDEX_MAX), values.choice("release.confirm", "size", "read").equals("read"));
-            var every = values.lifetime("verify.every", "never");
+            var every = values.interval("verify.every");
             var verify = new Verifying(every.equals(FOREVER) ? null : every, values.share("verify.read"), values.rate("verify.rate"));
             var history = history(values, bucket);
             var keepDeleted = isSet(config, "history.keep") && !isSet(config, "deleted.keep") ? history.keep() : values.lifetime("deleted.keep", "forever");

@@ -1,18 +1,15 @@
 package dev.cairn.tier;
 
 import com.typesafe.config.Config;
-import com.typesafe.config.ConfigException;
-import com.typesafe.config.ConfigFactory;
 import dev.cairn.text.Ages;
+import dev.cairn.text.AmbiguousValue;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.Policy.PathPattern;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import java.util.function.ToLongFunction;
-import java.util.regex.Pattern;
 import java.util.regex.PatternSyntaxException;
 
 /// Reads the times, sizes and patterns of a [Policy].
@@ -20,18 +17,9 @@ import java.util.regex.PatternSyntaxException;
 /// Older versions accepted values that hardly mean what their author wanted: `deleted.keep = 90` was 90 milliseconds. A strict reader
 /// refuses them. A lenient one warns, and takes the meaning that loses no data.
 final class PolicyValues {
-    private static final Pattern TIME = Pattern.compile("([-+]?[0-9]*\\.?[0-9]+(?:e[0-9]+)?)([a-z]*)");
-    private static final String WANT_TIME = "want a number with seconds, minutes, hours, days, weeks, months or years, as in 90 days";
-
     private final Config config;
     private final boolean strict;
     private final List<String> warnings = new ArrayList<>();
-
-    private record Time(double number, String unit) {
-        boolean isDoubtful() {
-            return number < 0 || (number > 0 && unit.isEmpty());
-        }
-    }
 
     PolicyValues(Config config, boolean strict) {
         this.config = config;
@@ -44,53 +32,50 @@ final class PolicyValues {
 
     /// A time before something is saved: shorter is safer.
     Duration delay(String name) {
-        var time = time(name);
-        if (time.isDoubtful()) {
-            doubt(name, WANT_TIME, time.number < 0 ? "0 seconds" : "milliseconds");
-        }
-        return time.number < 0 ? Duration.ZERO : duration(name, time);
+        // Nobody delays a copy for months, so policies have always had m for minutes here.
+        return duration(name, text(name).replaceFirst("(?i)(?<=[0-9 ])m$", "min"), null);
     }
 
     /// A time before something is taken away: longer is safer.
     ///
     /// @param endless the setting's word for [Policy#FOREVER]
     Duration lifetime(String name, String endless) {
-        if (compact(name).equals(endless)) {
-            return Policy.FOREVER;
-        }
-        var time = time(name);
-        // Minutes or months?
-        if (time.isDoubtful() || (time.number > 0 && time.unit.equals("m"))) {
-            doubt(name, WANT_TIME + ", or " + endless, endless);
-            return Policy.FOREVER;
-        }
-        return duration(name, time);
+        return compact(name).equals(endless) ? Policy.FOREVER : duration(name, text(name), endless);
     }
 
-    private Time time(String name) {
-        var match = TIME.matcher(compact(name));
-        if (!match.matches()) {
-            return new Time((double) Ages.parse(compact(name)).orElseThrow(() -> invalid(name, WANT_TIME)).toSeconds(), "s");
+    /// A time between two runs, or `never`.
+    Duration interval(String name) {
+        var interval = lifetime(name, "never");
+        if (interval.isZero()) {
+            doubt(name, "it would always be due; " + Ages.WANTED + ", or never", "always");
         }
-        return new Time(Double.parseDouble(match.group(1)), match.group(2));
+        return interval;
     }
 
-    /// Months and years have their greatest length, so nothing expires before the calendar says so.
-    private Duration duration(String name, Time time) {
-        Duration unit;
+    /// @param endless what a lenient reader makes of a doubtful value; null for its literal meaning
+    private Duration duration(String name, String text, String endless) {
+        var alternative = endless == null ? "" : ", or " + endless;
+        long millis;
+        var cause = text.startsWith("-") ? Ages.WANTED : "";
         try {
-            unit = switch (time.unit) {
-                case "sec", "secs" -> Duration.ofSeconds(1);
-                case "min", "mins" -> Duration.ofMinutes(1);
-                case "w", "week", "weeks" -> Duration.ofDays(7);
-                case "mo", "month", "months" -> Duration.ofDays(31);
-                case "y", "year", "years" -> Duration.ofDays(366);
-                default -> ConfigFactory.parseMap(Map.of("unit", "1" + time.unit)).getDuration("unit");
-            };
-        } catch (ConfigException e) {
-            throw invalid(name, WANT_TIME);
+            millis = Ages.parse(text.replaceFirst("^-", "")).toMillis();
+        } catch (AmbiguousValue e) {
+            millis = e.literalValue();
+            cause = cause(e);
+        } catch (IllegalArgumentException e) {
+            throw invalid(name, cause(e) + alternative);
         }
-        return Duration.ofMillis(Math.min(Policy.FOREVER.toMillis(), Math.round(time.number * unit.toNanos() / 1e6)));
+        var literal = Duration.ofMillis(text.startsWith("-") ? 0 : Math.min(millis, Policy.FOREVER.toMillis()));
+        if (cause.isEmpty()) {
+            return literal;
+        }
+        doubt(name, cause + alternative, endless != null ? endless : literal.toMillis() + " milliseconds");
+        return endless != null ? Policy.FOREVER : literal;
+    }
+
+    /// The complaint names the value already.
+    private static String cause(IllegalArgumentException refusal) {
+        return refusal.getMessage().replaceFirst("^'.*' [a-z ]+: ", "");
     }
 
     long size(String name, long bytesIfEmpty) {
@@ -98,15 +83,18 @@ final class PolicyValues {
     }
 
     private long size(String name, long bytesIfEmpty, ToLongFunction<String> parser) {
-        var text = compact(name);
+        var text = text(name);
         var want = "want a number with B, K, M, G or T, as in 10M";
         if (text.matches("0*[1-9][0-9]*")) {
             doubt(name, want, "bytes");
         }
         try {
             return text.isEmpty() ? bytesIfEmpty : parser.applyAsLong(text);
+        } catch (AmbiguousValue e) {
+            doubt(name, cause(e), e.literalValue() + " bytes");
+            return e.literalValue();
         } catch (IllegalArgumentException e) {
-            throw invalid(name, want);
+            throw invalid(name, cause(e));
         }
     }
 
@@ -154,8 +142,12 @@ final class PolicyValues {
         }
     }
 
+    private String text(String name) {
+        return config.getString(name).strip();
+    }
+
     private String compact(String name) {
-        return config.getString(name).strip().toLowerCase(Locale.ROOT).replaceFirst("\\h+(?=[a-z])", "");
+        return text(name).toLowerCase(Locale.ROOT).replaceFirst("\\h+(?=[a-z])", "");
     }
 
     private void doubt(String name, String want, String meaning) {

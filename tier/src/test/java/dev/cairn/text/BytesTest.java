@@ -50,8 +50,8 @@ class BytesTest {
         }
         assertThat(Bytes.parse("0.5G")).isEqualTo(Bytes.parse("512 MiB")).isEqualTo(Bytes.parseRate("512M/s")).isEqualTo(1 << 29);
         for (long seconds : new long[] {0, 59, 900, 5400, 97_200}) {
-            assertThat(Ages.parse(Ages.text(Duration.ofSeconds(seconds)))).contains(Duration.ofSeconds(seconds));
+            assertThat(Ages.parse(Ages.text(Duration.ofSeconds(seconds)))).isEqualTo(Duration.ofSeconds(seconds));
         }
-        assertThat(Ages.parse("1h30")).isEmpty();
+        assertThatThrownBy(() -> Ages.parse("1h30")).hasMessageContaining("not a duration");
     }
 }

@@ -361,7 +361,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
                 new Http(given.read(Setting.HTTP_ADDRESS, text -> text).orElse(Http.DEFAULT.address),
                         given.read(Setting.HTTP_PORT, NodeConfig::number).orElse(Http.DEFAULT.port)),
                 given.flag(Setting.STOP_WHEN_UNMOUNTED, false),
-                given.read(Setting.CACHE, Bytes::parse).orElse(0L),
+                given.read(Setting.CACHE, Bytes::parseLiterally).orElse(0L),
                 given.read(Setting.LOG, NodeConfig::level).orElse(LogLevel.INFO),
                 given.read(Setting.FENCE, text -> text));
     }

@@ -7,15 +7,14 @@ import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.SetRetention;
 import dev.cairn.proto.StatMoreReply;
+import dev.cairn.text.Times;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
-import java.time.LocalDate;
-import java.time.LocalDateTime;
 import java.time.ZoneId;
+import java.time.ZonedDateTime;
 import java.time.format.DateTimeFormatter;
-import java.time.format.DateTimeParseException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.LongSummaryStatistics;
@@ -98,14 +97,8 @@ final class RetainCommand extends VolumeCommand.Printing {
 
     static long seconds(Cairn.Subcommand command, String date) {
         if (date.equals("forever")) return WITHOUT_END;
-        LocalDateTime time;
-        try {
-            var iso = date.strip().replace(' ', 'T');
-            time = iso.contains("T") ? LocalDateTime.parse(iso) : LocalDate.parse(iso).plusDays(1).atStartOfDay();
-        } catch (DateTimeParseException e) {
-            throw command.usage("--until: '" + date + "' is not a date like 2035-12-31, or a time like 2035-12-31T18:00");
-        }
-        long seconds = time.atZone(ZoneId.systemDefault()).toEpochSecond();
+        long seconds = command.parsed(() -> Times.parse(date, ZonedDateTime.now(), "2035-12-31, 2035-12-31T18:00, \"in 10 years\" or forever"),
+                why -> "--until: " + why).getEpochSecond();
         if (seconds <= Instant.now().getEpochSecond()) throw command.usage("--until: " + date + " is in the past; --end ends a retention");
         return seconds;
     }
