@@ -2,11 +2,14 @@ package dev.cairn.filesystem;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.util.Arrays;
 
 /// What the file system knows of the files that versitygw keeps. The rules hold on every mount, because any machine can change an object.
 public final class S3Gateway {
+    /// Root sets this xattr on a bucket, and thereby exempts its scratch directories from retention.
+    public static final String BUCKET_XATTR = "cairn.hide.s3-bucket";
     private static final byte[] UPLOADS = ".sgwtmp".getBytes(US_ASCII);
     private static final byte[] LOCKS = ".vgwlocks".getBytes(US_ASCII);
     private static final byte[] CHECKSUMS = "user.checksums".getBytes(US_ASCII);
@@ -21,6 +24,11 @@ public final class S3Gateway {
     /// could be neither completed nor aborted.
     public static boolean isScratchDirectory(byte[] name) {
         return Arrays.equals(name, UPLOADS) || Arrays.equals(name, LOCKS);
+    }
+
+    /// Whether a new directory inherits no retention. The name alone must not suffice, because any user can choose it.
+    public static boolean isExempt(ReadTx tx, Inode parent, byte[] name) {
+        return isScratchDirectory(name) && Xattrs.valueOrNull(tx, parent, BUCKET_XATTR.getBytes(US_ASCII)) != null;
     }
 
     /// Removes what describes an object's former contents: clients would refuse the new ones as corrupt. The caller stores the inode.

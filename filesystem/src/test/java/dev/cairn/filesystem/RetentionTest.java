@@ -62,15 +62,20 @@ class RetentionTest {
     @Test
     void an_unfinished_upload_is_not_retained_until_it_leaves_the_gateways_directory() {
         long bucket = dir(1, "bucket");
+        volume.doing(tx -> Xattrs.set(tx, bucket, n(S3Gateway.BUCKET_XATTR), n("1"), 0, false, volume.now()));
+        long records = dir(1, "records");
+        retain(records, volume.seconds() + YEAR);
+        long ledger = file(dir(records, ".sgwtmp"), "ledger");
         retain(bucket, volume.seconds() + YEAR);
         long uploads = dir(bucket, ".sgwtmp"), part = file(dir(uploads, "multipart"), "1"), object = file(uploads, "whole");
         long lock = file(dir(bucket, ".vgwlocks"), "0"), namesake = file(dir(bucket, "d"), ".sgwtmp");
         volume.doing(tx -> Namespace.rename(tx, uploads, n("whole"), bucket, n("object"), 0, Creator.ROOT, volume.now()));
         refused(Errno.EXDEV, tx -> Namespace.rename(tx, bucket, n(".sgwtmp"), bucket, n("records"), 0, Creator.ROOT, volume.now()));
         refused(Errno.EXDEV, tx -> Namespace.rename(tx, bucket, n("d"), bucket, n(".sgwtmp"), Flags.RENAME_EXCHANGE, Creator.ROOT, volume.now()));
+        long deeper = file(dir(dir(bucket, "e"), ".vgwlocks"), "ledger");
         passes(2 * HOUR);
         assertThat(new Long[] {uploads, part, lock}).noneMatch(this::retained);
-        assertThat(new Long[] {object, namesake}).allMatch(this::retained);
+        assertThat(new Long[] {object, namesake, ledger, deeper}).allMatch(this::retained);
     }
 
     @Test

@@ -15,6 +15,14 @@ class RetentionTest extends OnTwoMounts {
             "touch tree/below/file", "ln -sf other tree/below/file", "fallocate -p -l 4096 tree/below/file");
 
     @Test
+    void only_root_exempts_a_scratch_directory() throws Exception {
+        TestVolume.shell("cd '" + a + "'; mkdir -p t/bucket/.sgwtmp t/records/.sgwtmp; touch t/{bucket,records}/.sgwtmp/f").orFail();
+        cairn(a, "retain", "--until", "in 1 year", "--s3-bucket", "t/bucket").orFail();
+        assertThat(cairn(b, "retain", "--until", "in 2 years", "-r", "t").orFail().err()).containsOnlyOnce("bucket/.sgwtmp is left out");
+        assertThat(cairn(b, "find", ".", "-retained", "-type", "f").orFail().out()).isEqualTo("./t/records/.sgwtmp/f\n");
+    }
+
+    @Test
     void the_usual_programs_change_nothing_on_either_side() throws Exception {
         Files.createDirectories(a.resolve("tree/below"));
         Files.writeString(a.resolve("tree/below/file"), "kept");

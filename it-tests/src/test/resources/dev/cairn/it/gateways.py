@@ -159,7 +159,7 @@ def nfs() -> None:
 
 
 def uploads() -> None:
-    sh('mkdir -p /archive/kept/.sgwtmp/multipart; cd /archive/kept; touch object .sgwtmp/multipart/1; cairn retain -r --until forever .; rm -r .sgwtmp')
+    sh('mkdir -p /archive/kept/.sgwtmp/multipart; cd /archive/kept; touch object .sgwtmp/multipart/1; cairn retain -r --until forever --s3-bucket .; rm -r .sgwtmp')
     refused('not permitted', os.unlink, '/archive/kept/object')
 
 
@@ -251,7 +251,7 @@ def s3() -> None:
     refused('AccessDenied', client.delete_object, **at('locked'))
     (BUCKET / 'locked').unlink()
     unfinished = upload_parts(client, 'slow')
-    sh('cairn retain -r --until forever /archive/s3')
+    sh('cairn retain -r --until forever --s3-bucket /archive/s3 /archive/s3/*/')
     client.complete_multipart_upload(**unfinished)
     assert not list(BUCKET.glob('.sgwtmp/multipart/*')) and 'settling' in sh(f'cairn retain --show {BUCKET}/slow')
     refused('InternalError', client.delete_object, **at('plain'))

@@ -137,7 +137,7 @@ public final class Namespace {
         tx.lockInode(ino, LockMode.WRITE);
         if (directory) addSubdirectory(dir);
         var inode = Inodes.create(tx, dir, ino, type | mode & Inode.PERMISSIONS, caller, now);
-        if (!directory || !S3Gateway.isScratchDirectory(name)) Retention.inherit(tx, inode, dir);
+        if (!directory || !S3Gateway.isExempt(tx, dir, name)) Retention.inherit(tx, inode, dir);
         Directories.add(tx, dir, name, n, ino, inode.type());
         dir.touched(now);
         Inodes.store(tx, dir);

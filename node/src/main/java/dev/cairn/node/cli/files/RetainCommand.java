@@ -2,6 +2,9 @@ package dev.cairn.node.cli.files;
 
 import dev.cairn.filesystem.S3Gateway;
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.ShortPath;
+import dev.cairn.linux.TreeCalls;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
@@ -16,8 +19,10 @@ import java.time.ZoneId;
 import java.time.ZonedDateTime;
 import java.time.format.DateTimeFormatter;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.LongSummaryStatistics;
+import java.util.Set;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import picocli.CommandLine.ArgGroup;
@@ -51,11 +56,17 @@ final class RetainCommand extends VolumeCommand.Printing {
     @Option(names = {"-r", "--recursive"}, description = "Include the existing files below a directory.")
     boolean recursive;
 
+    @Option(names = "--s3-bucket", description = "Each FILE is a bucket or the root of an S3 gateway. From now on, its directories .sgwtmp and .vgwlocks are not retained.")
+    boolean buckets;
+
+    private final Set<Path> namedScratch = new HashSet<>();
+
     @Parameters(arity = "1..*", paramLabel = "FILE", description = "Files and directories on a mounted volume.")
     List<Path> files;
 
     @Override
     public void run() throws IOException {
+        if (buckets && what.until == null) throw usage("--s3-bucket needs --until");
         if (what.show) {
             show();
             return;
@@ -73,6 +84,7 @@ final class RetainCommand extends VolumeCommand.Printing {
             progress().warn("%s: this shortens %d of its retentions; the longest was until %s"
                     .formatted(at, shortened.getCount(), date(shortened.getMax())));
         }
+        if (buckets) files.forEach(file -> markBucket(environment().absolute(file)));
         for (var file : files) forEach(environment().absolute(file), (path, inos) -> set(path, until, inos));
     }
 
@@ -88,7 +100,34 @@ final class RetainCommand extends VolumeCommand.Printing {
     }
 
     private boolean isExempt(Path dir) {
-        return !what.end && S3Gateway.isScratchDirectory(FileNames.bytes(dir.getFileName()));
+        if (what.end || !S3Gateway.isScratchDirectory(FileNames.bytes(dir.getFileName()))) return false;
+        boolean exempt = isBucket(dir.getParent());
+        if (namedScratch.add(dir)) {
+            progress().warn(dir + (exempt ? " is left out: an S3 gateway has its unfinished uploads or its locks there"
+                    : " is retained like any directory; a bucket of an S3 gateway needs --s3-bucket"));
+        }
+        return exempt;
+    }
+
+    private boolean isBucket(Path dir) {
+        if (buckets && files.stream().map(environment()::absolute).anyMatch(dir::equals)) return true;
+        try (var near = new ShortPath(dir)) {
+            int fd = Libc.open(FileNames.text(near.path()), TreeCalls.O_PATH | Libc.O_CLOEXEC);
+            if (fd < 0) throw new IOException(Libc.reason(-fd));
+            try {
+                return TreeCalls.xattr(fd, FileNames.bytes(S3Gateway.BUCKET_XATTR)) != null;
+            } finally {
+                Libc.close(fd);
+            }
+        } catch (IOException e) {
+            throw new CommandFailure(dir + ": cannot tell whether it is a bucket: " + e.getMessage(), e);
+        }
+    }
+
+    private static void markBucket(Path dir) {
+        // The dot follows a symbolic link, and fails for a file.
+        int result = TreeCalls.setXattr(FileNames.bytes(dir.resolve(".")), FileNames.bytes(S3Gateway.BUCKET_XATTR), new byte[] {'1'});
+        if (result < 0) throw new CommandFailure(dir + " cannot be marked as a bucket (" + Libc.reason(-result) + "): name a directory, as root");
     }
 
     private void set(Path at, long until, List<Long> inos) {
