@@ -15,6 +15,8 @@ tests:
   - name: a mount that stays silent raises one ticket, however many nodes report it
     interval: 1m
     input_series:
+      - {series: 'cairn_volume_info{job="cairn",instance="a",volume="one"}', values: 1x3}
+      - {series: 'cairn_volume_info{job="cairn",instance="b",volume="one"}', values: 1x3}
       - {series: 'cairn_mount_silent_seconds{job="cairn",instance="a",node="c",rid="1"}', values: 0+60x3}
       - {series: 'cairn_mount_silent_seconds{job="cairn",instance="b",node="c",rid="1"}', values: 0+60x3}
       - {series: 'cairn_mount_silent_seconds{job="cairn",instance="a",node="b",rid="2"}', values: 1 1 1 1}
@@ -22,3 +24,44 @@ tests:
       - expr: count by (node) (ALERTS{alertname="CairnMountSilent"})
         eval_time: 3m
         exp_samples: [{labels: '{node="c"}', value: 1}]
+  - name: a volume's alert fires once, a node's alert for each node, and another volume hides neither
+    interval: 1m
+    input_series:
+      - {series: 'cairn_volume_info{job="cairn",instance="a",volume="one"}', values: 1x6}
+      - {series: 'cairn_volume_info{job="cairn",instance="b",volume="one"}', values: 1x6}
+      - {series: 'cairn_volume_info{job="cairn",instance="c",volume="two"}', values: 1x6}
+      - {series: 'cairn_blocks{job="cairn",instance="a",kind="data",state="total"}', values: 100x6}
+      - {series: 'cairn_blocks{job="cairn",instance="b",kind="data",state="total"}', values: 100x6}
+      - {series: 'cairn_blocks{job="cairn",instance="c",kind="data",state="total"}', values: 100x6}
+      - {series: 'cairn_blocks{job="cairn",instance="a",kind="data",state="free"}', values: 5x6}
+      - {series: 'cairn_blocks{job="cairn",instance="b",kind="data",state="free"}', values: 4x6}
+      - {series: 'cairn_blocks{job="cairn",instance="c",kind="data",state="free"}', values: 90x6}
+      - {series: 'cairn_condition{job="cairn",instance="a",name="copies-unreachable",severity="critical"}', values: 1x6}
+      - {series: 'cairn_condition{job="cairn",instance="b",name="copies-unreachable",severity="critical"}', values: 1x6}
+      - {series: 'cairn_ready{job="cairn",instance="a"}', values: 0x6}
+      - {series: 'cairn_ready{job="cairn",instance="b"}', values: 0x6}
+      - {series: 'cairn_condition{job="cairn",instance="a",name="task-failed",severity="warning"}', values: 1x6}
+      - {series: 'cairn_condition{job="cairn",instance="b",name="task-failed",severity="warning"}', values: 1x6}
+      - {series: 'cairn_node_condition{job="cairn",instance="c",node="d",name="task-failed",severity="warning"}', values: 1x6}
+    promql_expr_test:
+      - expr: count by (alertname, volume) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="CairnSpaceRunningOut",volume="one"}', value: 1}
+          - {labels: '{alertname="CairnCopiesUnreachable",volume="one"}', value: 1}
+          - {labels: '{alertname="CairnWarning",volume="one"}', value: 2}
+          - {labels: '{alertname="CairnWarningInCluster",volume="two"}', value: 1}
+  - name: data that lasts for ten days raises a ticket, and metadata that lasts for twenty does not
+    interval: 5m
+    input_series:
+      - {series: 'cairn_volume_info{job="cairn",instance="a",volume="one"}', values: 1x90}
+      - {series: 'cairn_blocks{job="cairn",instance="a",kind="data",state="total"}', values: 2880x90}
+      - {series: 'cairn_blocks{job="cairn",instance="a",kind="data",state="used"}', values: 0+1x90}
+      - {series: 'cairn_blocks{job="cairn",instance="a",kind="data",state="free"}', values: 2880-1x90}
+      - {series: 'cairn_blocks{job="cairn",instance="a",kind="metadata",state="total"}', values: 5760x90}
+      - {series: 'cairn_blocks{job="cairn",instance="a",kind="metadata",state="used"}', values: 0+1x90}
+      - {series: 'cairn_blocks{job="cairn",instance="a",kind="metadata",state="free"}', values: 5760-1x90}
+    promql_expr_test:
+      - expr: count by (alertname, kind) (ALERTS{alertstate="firing"})
+        eval_time: 7h
+        exp_samples: [{labels: '{alertname="CairnSpaceFullSoon",kind="data"}', value: 1}]

@@ -3,6 +3,24 @@
 groups:
   - name: cairn
     rules:
+      # Each node's volume. A node before version 0.5 does not name it.
+      - record: cairn:volume
+        expr: cairn_volume_info or on (job, instance) label_replace(group by (job, instance) (cairn_condition), "volume", "unknown", "", "")
+
+      - record: cairn:instance_condition
+        expr: cairn_condition * on (job, instance) group_left (volume) cairn:volume
+
+      # Several nodes report what concerns the whole volume. Those series lose their instance, so that their alerts fire once.
+      - record: cairn:condition
+        expr: max without (instance) (cairn:instance_condition{name=~"slot-(down|out|recovering|behind)|slots-(cut|missing)|server-trouble|journal-unprotected|device-out|too-few-copies|copies-unreachable|data-unreadable|repair-stalled|bad-blocks|scrub-overdue|(meta)?data-low|limit-exceeded|snapshot-missed|copy-damaged|no-agent|tier-.*|verify-overdue|locks-expiring"}) or ignoring (instance) cairn:instance_condition
+
+      # A node that has no server reports a total of 0.
+      - record: cairn:blocks
+        expr: max without (instance) (cairn_blocks * on (job, instance) group_left (volume) cairn:volume and on (job, instance) cairn_blocks{state="total"} > 0)
+
+      - record: cairn:space_low
+        expr: max without (instance) (cairn_space_low * on (job, instance) group_left (volume) cairn:volume)
+
       - alert: CairnNodeDown
         expr: up{job="cairn"} == 0
         for: 1m
@@ -11,8 +29,9 @@ groups:
           summary: "The Cairn node {{ $labels.instance }} does not answer"
           action: "On its machine: `cairn status` says why, `cairn up DIR` starts it again. What was synced is safe."
 
+      # A critical condition of the whole volume makes every node unready, and has its own alert.
       - alert: CairnNotReady
-        expr: cairn_ready == 0
+        expr: cairn_ready * on (job, instance) group_left (volume) cairn:volume == 0 unless on (job, volume) cairn:condition{instance="",severity="critical"} == 1
         for: 2m
         labels: {severity: page}
         annotations:
@@ -20,72 +39,72 @@ groups:
           action: "`cairn status` names the reason; so does http://{{ $labels.instance }}/ready."
 
       - alert: CairnCritical
-        expr: cairn_condition{severity="critical",name!~"copy-damaged|copies-unreachable"} == 1
+        expr: cairn:condition{severity="critical",name!~"copy-damaged|copies-unreachable"} == 1
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.name }} on the Cairn node {{ $labels.instance }}"
+          summary: "{{ $labels.name }} in volume {{ $labels.volume }}{{ with $labels.instance }}, on the node {{ . }}{{ end }}"
           action: "`cairn status` says what was found and what to do about it."
 
       # Every warning that has no alert of its own below, so also those of later versions.
       - alert: CairnWarning
-        expr: cairn_condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|write-back-failed|tier-trouble|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
+        expr: cairn:condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|write-back-failed|tier-trouble|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.name }} on the Cairn node {{ $labels.instance }}"
+          summary: "{{ $labels.name }} in volume {{ $labels.volume }}{{ with $labels.instance }}, on the node {{ . }}{{ end }}"
           action: "`cairn status` says what was found and what to do about it."
 
       - alert: CairnQuorumDegraded
-        expr: cairn_condition{name=~"slot-(down|out|recovering|behind)|slots-cut"} == 1
+        expr: cairn:condition{name=~"slot-(down|out|recovering|behind)|slots-cut"} == 1
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.name }}, as {{ $labels.instance }} sees it: losing another quorum slot may stop the volume"
+          summary: "{{ $labels.name }} in volume {{ $labels.volume }}: losing another quorum slot may stop the volume"
           action: "`cairn status` on any node names the slot and says what to do."
 
       - alert: CairnDeviceOut
-        expr: cairn_condition{name="device-out"} == 1
+        expr: cairn:condition{name="device-out"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "A device of the volume is out, as {{ $labels.instance }} sees it"
+          summary: "A device is out in volume {{ $labels.volume }}"
           action: "`cairn device list DIR` names it. Start its node, or replace the disk. Its copies are rebuilt elsewhere after 15 minutes."
 
       - alert: CairnTooFewCopies
-        expr: cairn_condition{name="too-few-copies"} == 1
+        expr: cairn:condition{name="too-few-copies"} == 1
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "Some data has too few copies, as {{ $labels.instance }} sees it: another failure may lose it"
+          summary: "Some data has too few copies in volume {{ $labels.volume }}: another failure may lose it"
           action: "`cairn status` shows the repair with its time left, or what it lacks."
 
       - alert: CairnCopiesUnreachable
-        expr: cairn_condition{name="copies-unreachable"} == 1
+        expr: cairn:condition{name="copies-unreachable"} == 1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "All copies of some data are on devices that are out, as {{ $labels.instance }} sees it"
+          summary: "All copies of some data are on devices that are out in volume {{ $labels.volume }}"
           action: "Programs that read it wait. `cairn device list DIR` names the devices; bring one of them back."
 
       - alert: CairnRepairStalled
-        expr: cairn_condition{name="repair-stalled"} == 1
+        expr: cairn:condition{name="repair-stalled"} == 1
         for: 10m
         labels: {severity: page}
         annotations:
-          summary: "The repair of copies makes no progress, as {{ $labels.instance }} sees it"
+          summary: "The repair of copies makes no progress in volume {{ $labels.volume }}"
           action: "`cairn status` says why. Repair needs a mount, and a readable copy on a device that is in."
 
       - alert: CairnBadBlocksHealed
-        expr: cairn_condition{name="bad-blocks"} == 1
+        expr: cairn:condition{name="bad-blocks"} == 1
         labels: {severity: ticket}
         annotations:
-          summary: "A device had bad blocks, which were healed from other copies, as {{ $labels.instance }} sees it"
+          summary: "A device had bad blocks, which were healed from other copies in volume {{ $labels.volume }}"
           action: "`cairn device list DIR` counts them for each device. Run a scrub, and replace a disk whose number grows."
 
       # Prometheus need not scrape every node: the nodes report each other's conditions.
       - alert: CairnCriticalInCluster
-        expr: max by (job, node, name) (cairn_node_condition{severity="critical"}) unless on (job, name) cairn_condition == 1
+        expr: max by (job, volume, node, name) (cairn_node_condition{severity="critical"} * on (job, instance) group_left (volume) cairn:volume) unless on (job, volume, name) cairn:condition == 1
         for: 1m
         labels: {severity: page}
         annotations:
@@ -93,7 +112,7 @@ groups:
           action: "`cairn status` on any node says what was found and what to do about it."
 
       - alert: CairnWarningInCluster
-        expr: max by (job, node, name) (cairn_node_condition{severity="warning"}) unless on (job, name) cairn_condition == 1
+        expr: max by (job, volume, node, name) (cairn_node_condition{severity="warning"} * on (job, instance) group_left (volume) cairn:volume) unless on (job, volume, name) cairn:condition == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -101,34 +120,42 @@ groups:
           action: "`cairn status` on any node says what was found and what to do about it."
 
       - alert: CairnMountSilent
-        expr: max by (job, node, rid) (cairn_mount_silent_seconds) > 60
+        expr: max by (job, volume, node, rid) (cairn_mount_silent_seconds * on (job, instance) group_left (volume) cairn:volume) > 60
         labels: {severity: ticket}
         annotations:
           summary: "The server has not heard of the mount on {{ $labels.node }} for {{ $value | humanizeDuration }}"
           action: "Look at that machine and its network. `cairn status` on any node says whether others wait for the mount."
 
       - alert: CairnSpaceRunningOut
-        expr: cairn_blocks{state="free"} / on (instance, job, kind) cairn_blocks{state="total"} < 0.1
+        expr: cairn:blocks{state="free"} / ignoring (state) cairn:blocks{state="total"} < 0.1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the {{ $labels.kind }} device of {{ $labels.instance }} is free"
+          summary: "{{ $value | humanizePercentage }} of the {{ $labels.kind }} space of volume {{ $labels.volume }} is free"
           action: "Delete what is not needed or plan for a larger {{ $labels.kind }} device. `cairn df -h DIR` shows where it went."
 
+      - alert: CairnSpaceFullSoon
+        expr: cairn:blocks{state="free"} / ignoring (state) (deriv(cairn:blocks{state="used"}[7d:10m]) > 0) < 14 * 86400
+        for: 6h
+        labels: {severity: ticket}
+        annotations:
+          summary: "At the last week's rate, the {{ $labels.kind }} space of volume {{ $labels.volume }} is full in {{ $value | humanizeDuration }}"
+          action: "Add a disk, delete something, or let a tier release files. `cairn usage` shows which users fill the volume."
+
       - alert: CairnSpaceLow
-        expr: cairn_space_low == 1
+        expr: cairn:space_low == 1
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "The {{ $labels.kind }} device of {{ $labels.instance }} is full: allocating fails with ENOSPC"
+          summary: "The {{ $labels.kind }} space of volume {{ $labels.volume }} is full: allocating fails with ENOSPC"
           action: "Delete something; deleting always works, and the space is back within seconds. Nothing is lost meanwhile."
 
       - alert: CairnSpaceLowForLong
-        expr: cairn_space_low == 1
+        expr: cairn:space_low == 1
         for: 30m
         labels: {severity: page}
         annotations:
-          summary: "The {{ $labels.kind }} device of {{ $labels.instance }} has been full for half an hour"
+          summary: "The {{ $labels.kind }} space of volume {{ $labels.volume }} has been full for half an hour"
           action: "`cairn usage` shows which users fill the volume. Delete something, or enlarge the device and run `cairn resize`."
 
       # The second half: a counter begins with its first ENOSPC, and increase() does not see a counter begin.
@@ -149,7 +176,7 @@ groups:
           action: "Writers outrun the metadata device, or it has become slow: look at its I/O latency and at the node's CPU."
 
       - alert: CairnWritersSlowed
-        expr: cairn_condition{name="merge-behind"} == 1
+        expr: cairn:condition{name="merge-behind"} == 1
         for: 10m
         labels: {severity: ticket}
         annotations:
@@ -172,14 +199,14 @@ groups:
           action: "The node's log names the device and the error; the kernel's log has more about the disk."
 
       - alert: CairnChangesLost
-        expr: cairn_condition{name="changes-lost"} == 1 or increase(cairn_lost_locks_total[1h]) > 0
+        expr: cairn:condition{name="changes-lost"} == 1 or increase(cairn_lost_locks_total[1h]) > 0
         labels: {severity: ticket}
         annotations:
           summary: "The mount on {{ $labels.instance }} has lost uncommitted changes or file locks, and works again"
           action: "What was fsynced is safe. The node's log lists the inodes; check that the programs that got EIO repeat their work."
 
       - alert: CairnWriteBackFailed
-        expr: cairn_condition{name="write-back-failed"} == 1
+        expr: cairn:condition{name="write-back-failed"} == 1
         labels: {severity: ticket}
         annotations:
           summary: "Stores through a mapping were lost on {{ $labels.instance }}"
@@ -208,17 +235,17 @@ groups:
 
       # An agent needs some minutes to replace a copy from another tier.
       - alert: CairnCopyDamaged
-        expr: cairn_condition{name="copy-damaged"} == 1
+        expr: cairn:condition{name="copy-damaged"} == 1
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "Offline files of the volume of {{ $labels.instance }} need copies that are missing or damaged"
+          summary: "Offline files of volume {{ $labels.volume }} need copies that are missing or damaged"
           action: "`cairn tier status` names the files. Put their objects back from the bucket's versions or a backup, then run `cairn tier verify`."
 
       - alert: CairnArchiveTrouble
-        expr: cairn_condition{name=~"tier-trouble|no-agent"} == 1
+        expr: cairn:condition{name=~"tier-trouble|no-agent"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Files of the volume of {{ $labels.instance }} are not copied to their tier, or do not come back from it"
+          summary: "Files of volume {{ $labels.volume }} are not copied to their tier, or do not come back from it"
           action: "`cairn tier status` names the tier, the reason, and the files that cannot be read."

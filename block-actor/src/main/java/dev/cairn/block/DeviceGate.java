@@ -46,7 +46,8 @@ public final class DeviceGate implements DeviceAccess {
         pace = discards.pace;
         var queue = new DeviceQueue(name, blockBytes, isLocal ? Long.MAX_VALUE : REMOTE_BYTES_MAX, isLocal);
         storage = system.systemActorOf(BlockStorage.create(queue, discards, media, status, threads),
-                "storage-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));
+                "storage-" + UUID.randomUUID(),
+                DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher").withMailboxFromConfig("cairn.mailbox.storage"));
     }
 
     /// Starts the actor of a device of this node.

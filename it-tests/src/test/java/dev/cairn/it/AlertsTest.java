@@ -31,12 +31,14 @@ class AlertsTest {
     void every_condition_raises_an_alert_and_a_critical_one_pages() throws IOException {
         var series = new StringBuilder();
         var checks = new StringBuilder("      - {expr: ALERTS, eval_time: 0m, exp_samples: []}\n");
-        // Each case has an instance or a job of its own, which its alerts inherit.
+        // Each case has a label or a job of its own, which its alerts inherit. The scraped nodes name no volume, as in version 0.4.
         for (var name : Name.values()) {
             var labels = "name=\"%s\",severity=\"%s\"".formatted(name.text(), name.severity.name().toLowerCase(Locale.ROOT));
-            var scraped = "job=\"cairn\",instance=\"%s\"".formatted(name.text());
+            var scraped = "job=\"cairn\",case=\"%s\"".formatted(name.text());
             var notScraped = "job=\"%s\",node=\"other\"".formatted(name.text());
-            series.append(ownSeries(name, scraped, labels)).append(series("cairn_node_condition", notScraped + "," + labels, "_ 1x10"));
+            series.append(ownSeries(name, scraped + ",instance=\"%s\"".formatted(name.text()), labels))
+                    .append(series("cairn_volume_info", "job=\"%s\",volume=\"one\"".formatted(name.text()), "1x11"))
+                    .append(series("cairn_node_condition", notScraped + "," + labels, "_ 1x10"));
             checks.append(fires(name, scraped)).append(fires(name, notScraped));
         }
         promtool(Files.writeString(dir.resolve("conditions.yml"),

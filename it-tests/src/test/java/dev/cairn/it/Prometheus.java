@@ -37,11 +37,11 @@ final class Prometheus implements AutoCloseable {
         this.address = address;
     }
 
-    static Prometheus watching(String node) throws IOException {
+    static Prometheus watching(String... nodes) throws IOException {
         var dir = Files.createTempDirectory("cairn-prometheus-");
         var source = DEPLOY.resolve("prometheus");
         Files.writeString(dir.resolve("prometheus.yml"), Files.readString(source.resolve("prometheus.yml"))
-                .replace("15s", "1s").replace("127.0.0.1:9477", node));
+                .replace("15s", "1s").replace("127.0.0.1:9477", String.join("\", \"", nodes)));
         Files.writeString(dir.resolve("cairn.rules.yml"), impatient(Files.readString(source.resolve("cairn.rules.yml"))));
         int port = TestPorts.reserve();
         var address = "127.0.0.1:" + port;
@@ -61,8 +61,8 @@ final class Prometheus implements AutoCloseable {
 
     /// Half an hour becomes five seconds, minutes one second, ranges [#RANGE]; a debt of 16 MiB becomes one of 1 MiB.
     private static String impatient(String rules) {
-        return rules.replaceAll("for: \\d\\d?[ms]", "for: 1s").replace("alert: CairnSpaceLowForLong\n        expr: cairn_space_low == 1\n        for: 1s",
-                        "alert: CairnSpaceLowForLong\n        expr: cairn_space_low == 1\n        for: 5s")
+        return rules.replaceAll("for: \\d\\d?[ms]", "for: 1s").replace("alert: CairnSpaceLowForLong\n        expr: cairn:space_low == 1\n        for: 1s",
+                        "alert: CairnSpaceLowForLong\n        expr: cairn:space_low == 1\n        for: 5s")
                 .replaceAll("\\[\\d+m]", "[" + RANGE + "]").replaceAll("offset \\d+m", "offset " + RANGE)
                 .replace("cairn_merge_debt > 256", "cairn_merge_debt > 16");
     }
@@ -94,7 +94,7 @@ final class Prometheus implements AutoCloseable {
                 .isEmpty();
     }
 
-    /// Alerts as they are written in `deploy/`, before they are made impatient.
+    /// Rules as they are written in `deploy/`, before they are made impatient.
     static List<String> alertExpressions() throws IOException {
         var found = Pattern.compile("(?m)^\\s+expr: (.*)$").matcher(Files.readString(DEPLOY.resolve("prometheus/cairn.rules.yml")));
         return found.results().map(one -> one.group(1)).toList();

@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import com.sun.management.ThreadMXBean;
+import dev.cairn.block.MeteredMailbox;
 import dev.cairn.node.cluster.ClusterMetrics;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.NodeStatus;
@@ -46,6 +47,9 @@ final class NodeMetrics {
     // The listener of the GC metrics lives as long as the process does.
     @SuppressWarnings("resource")
     void bind() {
+        // Queries join with this series. A label on every series would break the scripts that read them.
+        var fsid = node.volume().devices().label().fsidText();
+        gauge("cairn.volume.info", "1; names the volume of this node's series", () -> 1, "volume", fsid);
         space("metadata", SpaceReport::getMetadata);
         space("data", SpaceReport::getData);
         gauge("cairn.inodes", "Inodes in the volume", () -> look().report().getSpace().getInodeCount());
@@ -58,6 +62,7 @@ final class NodeMetrics {
         Map.of("metadata", Condition.Name.METADATA_LOW, "data", Condition.Name.DATA_LOW).forEach((kind, low) ->
                 gauge("cairn.space.low", "1 while allocating fails with ENOSPC", () -> look().has(low) ? 1 : 0, "kind", kind));
         bindServer();
+        bindActors();
         node.meters.getPrometheusRegistry().register(new ClusterMetrics(() -> node.report().getCluster()));
         new JvmMemoryMetrics().bindTo(meters);
         new JvmThreadMetrics().bindTo(meters);
@@ -67,6 +72,16 @@ final class NodeMetrics {
         new FileDescriptorMetrics().bindTo(meters);
         new JvmGcMetrics().bindTo(meters);
         allocated();
+    }
+
+    private void bindActors() {
+        for (var actor : MeteredMailbox.Actor.values()) {
+            FunctionCounter.builder("cairn.actor.messages", actor, MeteredMailbox.Actor::messages)
+                    .description("Messages that actors have taken from their mailboxes").tag("actor", actor.label()).register(meters);
+            FunctionCounter.builder("cairn.actor.mailbox.wait.seconds", actor, MeteredMailbox.Actor::waitSeconds)
+                    .description("Time that these messages have spent in mailboxes").tag("actor", actor.label()).register(meters);
+            gauge("cairn.actor.mailbox.messages", "Messages that wait in mailboxes", actor::waitingMessages, "actor", actor.label());
+        }
     }
 
     /// All 0 on a node without the server.

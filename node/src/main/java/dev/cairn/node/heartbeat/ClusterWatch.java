@@ -17,6 +17,7 @@ import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.ClusterCopies;
+import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.MountWait;
@@ -24,6 +25,7 @@ import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.ScrubReport;
+import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.TierSummary;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.access.NodeService;
@@ -65,6 +67,8 @@ public final class ClusterWatch implements AutoCloseable {
 
     private record Copies(CopiesReport report, long atNanos) {}
 
+    private record Space(SpaceReport report, long atNanos) {}
+
     private record Heard(MountsSeen seen, long atNanos) {}
 
     public final Departure departure;
@@ -86,6 +90,7 @@ public final class ClusterWatch implements AutoCloseable {
     /// A disk that hangs must not stop the summaries that say so.
     private final ExecutorService disk = Threads.pool("cairn-summary-io", 1);
     private volatile Optional<Heard> server = Optional.empty();
+    private volatile Optional<Space> space = Optional.empty();
     private volatile Optional<Copies> copies = Optional.empty();
     private volatile Optional<NodeSummary.Tiers> tiers = Optional.empty();
     // Guarded by this.
@@ -258,10 +263,22 @@ public final class ClusterWatch implements AutoCloseable {
         var cluster = view.report().toBuilder();
         copies().filter(_ -> cluster.getServerAnswers()).map(CopiesView::report).map(this::describe)
                 .ifPresent(found -> cluster.setCopies(found.toBuilder().setImprovement(advice.get().complete(found.getImprovement()))));
+        addLastKnown(cluster, own);
         return report.setCluster(cluster);
     }
 
+    private void addLastKnown(ClusterReport.Builder cluster, NodeReport own) {
+        space.filter(_ -> !own.hasSpace()).ifPresent(last -> cluster.getLastKnownBuilder().setSpace(last.report)
+                .setSpaceAgeMillis(Duration.ofNanos(System.nanoTime() - last.atNanos).toMillis()));
+        copies.filter(_ -> !cluster.hasCopies()).ifPresent(last -> cluster.getLastKnownBuilder()
+                .addAllDevices(describe(last.report).getDevicesList())
+                .setDevicesAgeMillis(Duration.ofNanos(System.nanoTime() - last.atNanos).toMillis()));
+    }
+
     private synchronized void publish(NodeReport own) {
+        if (own.hasSpace()) {
+            space = Optional.of(new Space(own.getSpace(), System.nanoTime()));
+        }
         if (!closed) {
             summaries.publish(summary(own));
         }

@@ -170,7 +170,8 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         lease.takeLost();     // of the term before
         outbox = new Outbox(lease, System::nanoTime);
         term = getContext().spawn(ServerTerm.create(settings, journalBorn, lease, outbox, getContext().getSelf()),
-                "term-" + ++terms, DispatcherSelector.sameAsParent());
+                "term-" + ++terms,
+                DispatcherSelector.sameAsParent().withMailboxFromConfig("cairn.mailbox.server"));
         getContext().watch(term);
         return this;
     }

@@ -127,7 +127,8 @@ final class Coordinator {
         private final DeviceGate discards = DeviceGate.start(context.getSystem(), settings.chunkIo().device(Role.DATA));
         private final ActorRef<AllocatorEvent> allocator = context.spawn(Allocator.create(discards, caller,
                 message -> later(new MountEvent.FromAllocator(message)), cause -> later(new MountEvent.Broken(cause))),
-                "allocator-%016x".formatted(caller.rid()), DispatcherSelector.sameAsParent());
+                "allocator-%016x".formatted(caller.rid()),
+                DispatcherSelector.sameAsParent().withMailboxFromConfig("cairn.mailbox.allocator"));
 
         void take(MountEvent event) {
             var effects = core.on(event, System.nanoTime());

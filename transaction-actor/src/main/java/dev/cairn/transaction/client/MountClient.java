@@ -94,7 +94,8 @@ public final class MountClient implements Submitter {
                     new TrackedDevice(behind), lease::until, end, cache, options.summaryRule(),
                     io, background, options.dirtyBytesMax(), options.commitInterval(), LOCKS_AT_ONCE,
                     meters, options.listener());
-        }, soon, copying, s -> status = s), "mount-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));
+        }, soon, copying, s -> status = s), "mount-" + UUID.randomUUID(),
+                DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher").withMailboxFromConfig("cairn.mailbox.coordinator"));
     }
 
     /// Starts to look for the server and registers; the listener hears when that is done. Operations may be submitted at once:

@@ -1,0 +1,104 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.typesafe.config.Config;
+import com.typesafe.config.ConfigFactory;
+import dev.cairn.it.OwnedCluster.Machine;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/// One Prometheus scrapes a cluster of three and a second volume. The panels show each volume once, as `cairn df` does.
+@Tag("slow")
+@Tag("cluster")
+class ClusterDashboardTest {
+    private static final List<String> STATES = List.of("Free", "Used", "Held", "Reserved");
+
+    @Test
+    void the_panels_agree_with_df_while_nodes_fail() throws IOException {
+        DebianTool.assumeInstalled("prometheus", "prometheus");
+        DebianTool.assumeInstalled("chromium", "chromium");
+        try (var cluster = new OwnedCluster()) {
+            var a = cluster.machine("a");
+            var b = cluster.machine("b");
+            var c = cluster.machine("c");
+            var other = cluster.machine("other");
+            b.join(a.found("--device", a.disk("disk", 2L << 30)), "--device", b.disk("disk", 2L << 30)).orFail();
+            c.join(a.invite(), "--device", c.disk("disk", 2L << 30)).orFail();
+            other.up("--data-size", "8G").orFail();
+            a.awaitSurvivesOneMachine();
+            var nodes = Stream.of(a, b, c, other).map(machine -> status(machine).getString("http")).toArray(String[]::new);
+            try (var prometheus = Prometheus.watching(nodes)) {
+                var dashboard = new Dashboard(prometheus, "cairn", status(a).getString("fsid"));
+                agrees(new Dashboard(prometheus, "cairn", status(other).getString("fsid")), other);
+                agrees(dashboard, a, b, c);
+                Files.write(a.mount.resolve("file"), new byte[16 << 20]);
+                agrees(dashboard, a, b, c);
+                Scratch.eventually(() -> showsGrowthDisksAndActors(dashboard, nodes));
+
+                c.kill();
+                agrees(dashboard, a, b);
+                Scratch.eventually(() -> {
+                    assertThat(prometheus.query("cairn_condition{name='slot-down'} == 1")).hasSize(2);
+                    assertThat(prometheus.query("ALERTS{alertstate='firing',name='slot-down'}"))
+                            .extracting(alert -> alert.getString("metric.volume")).containsExactly(dashboard.volume());
+                });
+
+                b.kill();
+                Scratch.eventually(() -> {
+                    assertThat(status(a).hasPath("cluster.last_known.space")).isTrue();
+                    assertThat(dashboard.panel("Free")).as("unknown, and not 0").isEmpty();
+                });
+            }
+            var browser = new Chromium(nodes[0], 1200, 1500);
+            assertThat(browser.document()).contains("GiB free", "Last known, ").containsPattern("id=\"devices\"><tr")
+                    .doesNotContain("Survives");
+            browser.screenshot(Path.of("target", "page-without-server.png").toAbsolutePath());
+            a.kill();
+        }
+    }
+
+    private static void showsGrowthDisksAndActors(Dashboard dashboard, String[] nodes) {
+        assertThat(dashboard.panel("Days until full").get("data")).isStrictlyBetween(0.0, 1.0);
+        assertThat(dashboard.panel("Low flags")).isEqualTo(Map.of("data", 0.0, "metadata", 0.0));
+        assertThat(dashboard.panel("Fill of each disk").values()).hasSize(3).allMatch(fill -> fill <= 1).anyMatch(fill -> fill > 0);
+        var waits = new Dashboard(dashboard.prometheus(), "cairn-details", dashboard.volume()).panel("Mean wait in the mailbox");
+        for (var actor : List.of("coordinator", "allocator", "storage", "server")) {
+            assertThat(nodes).as("nodes with a busy %s", actor).anyMatch(node -> waits.getOrDefault(actor + " " + node, 0.0) > 0);
+        }
+    }
+
+    private static Config status(Machine machine) {
+        return ConfigFactory.parseString(machine.cairn("status", "--json", "--state", machine.state.dir()).out());
+    }
+
+    /// Each mount counts the blocks in its own hand as free, so the panels can equal the `df` of only one machine.
+    private static void agrees(Dashboard dashboard, Machine... machines) {
+        for (var title : List.of("Data", "Metadata")) {
+            var kind = title.toLowerCase(Locale.ROOT);
+            Scratch.eventually(() -> {
+                var df = Stream.of(machines).map(machine -> df(machine, kind)).toList();
+                var bands = dashboard.panel(title);
+                assertThat(df).as("cairn df of each machine").contains(bands);
+                STATES.forEach(state -> assertThat(dashboard.panel(state)).containsEntry(kind, bands.get(state.toLowerCase(Locale.ROOT))));
+                System.out.printf("%s: the panels show %s, and cairn df %s%n", kind, bands, df);
+            });
+        }
+    }
+
+    private static Map<String, Double> df(Machine machine, String kind) {
+        var row = ConfigFactory.parseString(machine.cairn("df", "--json", machine.mount).orFail().out()).getConfig(kind);
+        var bytes = new TreeMap<String, Double>();
+        STATES.stream().map(state -> state.toLowerCase(Locale.ROOT))
+                .forEach(state -> bytes.put(state, row.getDouble(state) * (kind.equals("data") ? 4096 : 65_536)));
+        return bytes;
+    }
+}
