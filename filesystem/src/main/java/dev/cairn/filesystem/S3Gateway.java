@@ -1,10 +1,12 @@
 package dev.cairn.filesystem;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.util.Arrays;
+import java.util.regex.Pattern;
 
 /// What the file system knows of the files that versitygw keeps. The rules hold on every mount, because any machine can change an object.
 public final class S3Gateway {
@@ -15,6 +17,10 @@ public final class S3Gateway {
     private static final byte[] CHECKSUMS = "user.checksums".getBytes(US_ASCII);
     private static final byte[] ETAG = "user.etag".getBytes(US_ASCII);
     private static final byte[] PART_SIZES = "user.mp-metadata".getBytes(US_ASCII);
+    /// A JSON object of strings, without white space.
+    private static final byte[] METADATA = "user.metadata".getBytes(US_ASCII);
+    /// rclone refuses contents that differ from the first member, and sees no change while the second one stays.
+    private static final Pattern RCLONE_MEMBERS = Pattern.compile("(?i)(?<=[{,])\"(md5chksum|mtime)\":\"[^\"\\\\]*\",?");
     /// Other programs use such names too, so only this start of the checksums marks a file as an object.
     private static final byte[] SIGNATURE = "{\"Algorithm\":".getBytes(US_ASCII);
 
@@ -38,6 +44,15 @@ public final class S3Gateway {
             Xattrs.drop(tx, inode, CHECKSUMS);
             Xattrs.drop(tx, inode, ETAG);
             Xattrs.drop(tx, inode, PART_SIZES);
+            dropRcloneMetadata(tx, inode);
+        }
+    }
+
+    private static void dropRcloneMetadata(Tx tx, Inode inode) {
+        byte[] metadata = Xattrs.valueOrNull(tx, inode, METADATA);
+        var members = RCLONE_MEMBERS.matcher(metadata == null ? "" : new String(metadata, ISO_8859_1));
+        if (members.find()) {
+            Xattrs.put(tx, inode, METADATA, members.replaceAll("").replaceFirst(",}$", "}").getBytes(ISO_8859_1));
         }
     }
 }

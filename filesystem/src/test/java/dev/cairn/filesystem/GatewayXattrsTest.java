@@ -66,6 +66,19 @@ class GatewayXattrsTest {
     }
 
     @Test
+    void new_contents_take_only_rclones_members_out_of_the_metadata() {
+        Map.of("{'md5chksum':'a/+=','mtime':'1.5'}", "{}",
+                "{'a':',}','Md5chksum':'x'}", "{'a':',}'}",
+                "{'md5chksum':'x','my-mtime':'1','z':'mtime'}", "{'my-mtime':'1','z':'mtime'}").forEach((before, after) -> {
+                    long ino = object(CHECKSUMS);
+                    volume.doing(tx -> Xattrs.set(tx, ino, n("user.metadata"), n(before.replace('\'', '"')), 0, false, volume.now()));
+                    volume.write(ino, 1, n("x"));
+                    byte[] left = volume.calling(tx -> Xattrs.get(tx, ino, n("user.metadata")));
+                    assertThat(left).asString(US_ASCII).isEqualTo(after.replace('\'', '"'));
+                });
+    }
+
+    @Test
     void a_release_and_a_new_owner_keep_the_checksums() {
         long ino = object(CHECKSUMS);
         volume.release(ino, volume.inode(ino).dataVersion, 0, 2 * BLOCK);

@@ -75,8 +75,8 @@ def join() -> None:
     sh('mkdir /other; umask 077; cairn secret /archive >secret; cairn mount -o secret=/root/secret,state=/root/other $ADDRESS:/ /other')
 
 
-def smbclient(commands: str) -> str:
-    return sh(f"smbclient -t 200 -U alice%secret //127.0.0.1/shared -c '{commands}'")
+def smbclient(commands: str, share: str = 'shared') -> str:
+    return sh(f"smbclient -t 200 -U alice%secret //127.0.0.1/{share} -c '{commands}'")
 
 
 def dos_attributes(name: str) -> int:
@@ -101,6 +101,11 @@ def smb() -> None:
     sh(f'cairn stage -V {version} first {SHARED}/hidden')
     assert dos_attributes('hidden') == stored
 
+    smbclient(r'mkdir gone; put first gone\letter; put first gone\letter:Zone.Identifier; get gone\letter:Zone.Identifier stream')
+    sh(r'{ printf "AFP\0\0\0\1\0\0\0\0\0\x80\0\0\0TEXTttxt"; head -c 36 /dev/zero; } >finder; head -c 200000 /dev/urandom >fork')
+    smbclient('cd gone; put finder letter:AFP_AfpInfo; put fork letter:AFP_Resource; get letter:AFP_AfpInfo 1; get letter:AFP_Resource 2')
+    sh('cmp first stream; cmp finder 1; cmp fork 2')
+
     follow('smb', 'Previous versions')
     (SHARED / 'report').write_text('second\n')
     sh('cairn snapshot create daily-2020-01-02T00 /archive')
@@ -108,6 +113,11 @@ def smb() -> None:
     daily, manual = sorted(re.findall('^@GMT-.*', smbclient('allinfo report'), re.M))
     smbclient(rf'get {manual}\report 1; get {daily}\report 2; get report 3')
     assert sh('cat 1 2 3') == 'first\nsecond\nthird\n'
+
+    sh(f'rm -r {SHARED}/gone')
+    follow('smb', 'Snapshots')
+    eventually(lambda: smbclient(r'cd daily-2020-01-02T00\shared\gone; get letter 1; get letter:Zone.Identifier 2', 'snapshots'))
+    sh('cmp first 1; cmp first 2')
 
 
 def nfs_client() -> NfsClient:
@@ -156,6 +166,11 @@ def nfs() -> None:
     with open(SHARED / 'file', 'r+') as holder:
         fcntl.lockf(holder, fcntl.LOCK_EX | fcntl.LOCK_NB)
         refused('DENIED', client.lock, file)
+
+    follow('nfs', 'Snapshots')
+    sh('cairn snapshot create later /archive')
+    assert 'later' in eventually(lambda: sh("nfs-ls 'nfs://127.0.0.1/snapshots?version=4'"))
+    assert sh("nfs-cat 'nfs://127.0.0.1/snapshots/daily-2020-01-02T00/shared/gone/letter?version=4'") == 'first\n'
 
 
 def uploads() -> None:
@@ -244,8 +259,9 @@ def s3() -> None:
         assert get(client, key, IfNoneMatch=etag) == (BUCKET / key).read_bytes() == Path('download').read_bytes()
         refused('PreconditionFailed', get, client, key, IfMatch=etag)
     assert client.get_object_tagging(**at('plain'))['TagSet']
-    sh(f'''rclone -q --s3-provider Other --s3-endpoint http://127.0.0.1:7070 --s3-access-key-id admin --s3-secret-access-key {s3_secret()} \\
-        copy :s3:bucket back; diff -r -x .sgwtmp back {BUCKET}''')
+    rclone = f'rclone -q --s3-provider Other --s3-endpoint http://127.0.0.1:7070 --s3-access-key-id admin --s3-secret-access-key {s3_secret()}'
+    sh(f'{rclone} copyto --s3-upload-cutoff 5M download :s3:bucket/by-rclone; echo more >>{BUCKET}/by-rclone')
+    sh(f'{rclone} copy :s3:bucket back; diff -r -x .sgwtmp back {BUCKET}')
 
     client.put_object(**at('locked'), Body=b'1', ChecksumAlgorithm='CRC32', ObjectLockMode='COMPLIANCE', ObjectLockRetainUntilDate='2099-01-01')
     refused('AccessDenied', client.delete_object, **at('locked'))
