@@ -27,7 +27,7 @@ public final class Libc {
             O_NOFOLLOW = Architecture.choose(0x20000, 0x8000);
     public static final int LOCK_SH = 1, LOCK_EX = 2, LOCK_NB = 4;
     public static final int FALLOC_FL_KEEP_SIZE = 1, FALLOC_FL_PUNCH_HOLE = 2;
-    public static final int O_NONBLOCK = 04000;
+    public static final int O_APPEND = 02000, O_NONBLOCK = 04000;
     public static final int RWF_NOWAIT = 8;
     private static final int SYNC_FILE_RANGE_WRITE_AND_WAIT = 7;
     public static final int AT_EMPTY_PATH = 0x1000, AT_FDCWD = -100;

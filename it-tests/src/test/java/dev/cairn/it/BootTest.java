@@ -5,9 +5,11 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// Machines shut down and boot under a real systemd. `hosts.sh` makes them; each drops its copies of other tests' mounts at once.
 @Tag("slow")
@@ -21,17 +23,25 @@ class BootTest {
         DebianTool.assumeInstalled("pgrep", "procps");
     }
 
-    private static void run(String script) throws IOException {
+    private static void run(String script, String... more) throws IOException {
         var root = TestVolume.repositoryRoot();
         try (var scratch = new Scratch()) {
-            System.out.println(TestVolume.run(Duration.ofMinutes(12), Map.of(), "bash",
-                    root + "/it-tests/src/test/resources/dev/cairn/it/" + script, root.toString(), scratch.dir.toString()).orFail().out());
+            var command = Stream.of("bash", root + "/it-tests/src/test/resources/dev/cairn/it/" + script, root.toString(),
+                    scratch.dir.toString());
+            System.out.println(TestVolume.run(Duration.ofMinutes(12), Map.of(),
+                    Stream.concat(command, Stream.of(more)).toArray(String[]::new)).orFail().out());
         }
     }
 
     @Test
     void a_cluster_shuts_down_and_comes_back_by_itself_with_every_closed_file() throws IOException {
         run("boot.sh");
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
+    void machines_are_upgraded_and_rebooted_in_turn_under_writers() throws IOException {
+        run("upgrade-and-reboot.sh", Release.V0_4.launcher().getParent().toString());
     }
 
     @Test

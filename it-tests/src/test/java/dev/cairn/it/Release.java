@@ -8,7 +8,8 @@ import java.util.Map;
 enum Release {
     V0_1("3a8475b", 2),
     V0_2("1a79bb32", 3),
-    V0_3("d301140a", 4);
+    V0_3("d301140a", 4),
+    V0_4("b8a404bd", 4);
 
     /// A commit never changes, so all clones of this user share one build of it.
     private static final String BUILD = """

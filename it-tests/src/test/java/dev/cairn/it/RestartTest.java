@@ -12,6 +12,20 @@ import org.junit.jupiter.api.Test;
 @Tag("slow")
 class RestartTest {
     @Test
+    void the_mount_stays_whatever_the_machine_does() throws IOException {
+        assumeTrue(Posix.isRoot(), "needs root");
+        DebianTool.assumeInstalled("mkfs.exfat", "exfatprogs");
+        DebianTool.assumeInstalled("mount.exfat-fuse", "exfat-fuse");
+        var root = TestVolume.repositoryRoot();
+        try (var scratch = new Scratch()) {
+            System.out.println(TestVolume.run(Duration.ofMinutes(12), TestVolume.SHORT_LIVED, "bash",
+                    root + "/it-tests/src/test/resources/dev/cairn/it/host-hazards.sh", root.toString(),
+                    ResidentCommands.script().toString(), scratch.dir.toString(), Integer.toString(Scratch.freePort()),
+                    Integer.toString(Scratch.freePort())).orFail().out());
+        }
+    }
+
+    @Test
     void programs_go_on_with_all_that_they_hold_and_see_what_has_changed() throws IOException {
         assumeTrue(Posix.isRoot(), "needs root");
         var root = TestVolume.repositoryRoot();

@@ -35,6 +35,7 @@ JAVA_TOOL_OPTIONS='-XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-A
 STATE='/root/100% "odd" \$state'
 END
 done
+echo 'PRUNEFS="nfs"' >"$W/a/etc/updatedb.conf"
 up='CAIRN_HEAP="300m -Xss2m" cairn up --state "$STATE" --data-size 1G /archive'
 token=$(login a "$up --at-boot --listen $(address a)" | sed -n 's/.*--join \([^ ]*\).* --at-boot .*/\1/p')
 login b "$up --join $token --listen $(address b)" | grep 'at boot .* up --at-boot /archive'
@@ -54,6 +55,7 @@ step "they boot in another order, and c gets its address late"
 touch "$W/c/etc/no-network"
 boot c
 await on c 'grep "does not have its address" "$STATE/failure"'
+on c 'mkdir /archive/early' 2>&1 | grep 'not permitted'
 on c 'rm /etc/no-network; systemctl start network'
 boot b a
 for host in a b c; do await on $host 'systemctl is-active cairn-archive'; done
@@ -77,4 +79,7 @@ wait $!
 on a 'systemctl is-active cairn-archive'
 on b 'pgrep -f "[-]Xmx300m -Xss2m"; test ! -e /etc/systemd/system/cairn-archive.service'
 check_files
+test ! -e "$W/b/etc/needrestart/conf.d/cairn-archive.conf"
+mkdir "$W/b/archive/writable-again"
+grep -x 'PRUNEFS="fuse.cairn nfs"' "$W/a/etc/updatedb.conf"
 step "no closed file is lost"

@@ -113,6 +113,8 @@ await_off() {    # HOST...
 
 end_hosts() {
     kill -KILL "$switch" "${outer[@]}" || true
+    # --at-boot makes a mount point immutable.
+    find "$W"/? -maxdepth 3 -type d -exec chattr -f -i {} + || true
     await find "$group" -depth -type d -delete
 }
 

@@ -7,6 +7,7 @@ import dev.cairn.node.config.HeapSize;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.restart.Successor;
+import dev.cairn.node.restart.SuccessorCheck;
 import java.nio.file.Path;
 import java.util.List;
 
@@ -28,9 +29,9 @@ public final class Main {
                 case "train-commands" -> Training.run(false);
                 // `node`, for a command that waits for it: without the option parser, which takes a fifth of a node's start.
                 case "node-in-background" -> switch (args[1]) {
-                    case Successor.CHECK -> NodeRunner.checkHandover(new StateDirectory(Path.of(args[2])));
+                    case Successor.CHECK -> new SuccessorCheck(new StateDirectory(Path.of(args[2]))).run();
                     case Successor.RESUME -> NodeRunner.resume(new StateDirectory(Path.of(args[2])), System.getenv());
-                    default -> NodeRunner.run(NodeConfig.load(Path.of(args[1])), System.getenv());
+                    default -> NodeRunner.run(NodeConfig.load(Path.of(args[1])), Path.of(args[1]).toAbsolutePath(), System.getenv());
                 };
                 case "up", "mount", "restart" -> {
                     int mounted = Commands.run(args);

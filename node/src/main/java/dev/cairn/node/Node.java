@@ -13,6 +13,7 @@ import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.heartbeat.ClusterWatch;
 import dev.cairn.node.heartbeat.VolumeHealth;
+import dev.cairn.node.host.HostMonitor;
 import dev.cairn.node.layout.RescueDevices;
 import dev.cairn.node.restart.Handover;
 import dev.cairn.node.restart.Restart;
@@ -56,6 +57,7 @@ final class Node implements ManagedNode, AutoCloseable {
     private final MountPoints mountPoints;
     private final TierAgents agents;
     private final Handover handover;
+    private final HostMonitor host;
     /// A restart has it alone. Unmounts share it, so that a lazy one can overtake one that waits.
     private final ReentrantReadWriteLock unmounting = new ReentrantReadWriteLock();
     final PrometheusMeterRegistry meters = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
@@ -78,6 +80,7 @@ final class Node implements ManagedNode, AutoCloseable {
         this.config = config;
         this.state = state;
         agents = new TierAgents(state);
+        host = new HostMonitor(state, () -> Optional.ofNullable(wanted), () -> volume == null ? List.of() : volume.devices().paths());
     }
 
     /// Returns when the configured mount serves.
@@ -87,7 +90,8 @@ final class Node implements ManagedNode, AutoCloseable {
             throws IOException {
         var node = new Node(config, state, mountPoints, handover);
         try {
-            node.http = AdminHttp.start(config.http(), state, node);
+            node.http = node.startHttp();
+            node.host.start();
             state.announce(ProcessHandle.current().pid(), node.http.address());
             var volume = LocalVolume.open(config, state, node.meters, node::ended);
             node.volume = volume;
@@ -106,6 +110,7 @@ final class Node implements ManagedNode, AutoCloseable {
                 LOG.info(stopped.getMessage());
                 state.reportFailure(stopped.getMessage());
             }
+            handover.finish();
             node.started.complete(null);
             node.cluster.announce();
             node.cluster.refresh();
@@ -118,6 +123,19 @@ final class Node implements ManagedNode, AutoCloseable {
                 e.addSuppressed(second);
             }
             throw e;
+        }
+    }
+
+    /// A port that somebody has taken during a restart must not cost the mount.
+    private AdminHttp startHttp() throws IOException {
+        try {
+            return AdminHttp.start(config.http(), state, this);
+        } catch (IOException e) {
+            if (handover.inherited().isEmpty()) throw e;
+            var what = e.getMessage() + "; until its next restart, the node answers only on this machine";
+            LOG.error(what);
+            state.reportWarning(what);
+            return AdminHttp.start(NodeConfig.Http.DEFAULT, state, this);
         }
     }
 
@@ -147,6 +165,7 @@ final class Node implements ManagedNode, AutoCloseable {
             throw e;
         }
         LOG.info("mounted at {}", dir);
+        host.mounted();
         try {
             // The volume's own node is the one to start there again.
             if (!(config.volume() instanceof NodeConfig.Rescue)) mountPoints.remember(dir, state);
@@ -168,7 +187,7 @@ final class Node implements ManagedNode, AutoCloseable {
     @Override
     public Optional<String> stop(boolean lazy) throws IOException {
         if (lazy) handover.cancel();
-        else if (unmounting.isWriteLocked() || handover.isOrdered()) throw new IllegalStateException(RESTARTING);
+        else if (unmounting.isWriteLocked() || handover.isOrdered() || handover.inherited().isPresent()) throw new IllegalStateException(RESTARTING);
         if (!started.isDone() && volume != null) {
             volume.cancelMounting();
             awaitStart(CANCELLED_WITHIN);
@@ -184,14 +203,14 @@ final class Node implements ManagedNode, AutoCloseable {
     ///
     /// @return what has to happen first; empty when the restart has begun
     @Override
-    public Optional<String> restart(boolean force) throws IOException {
+    public Optional<String> restart(boolean force, Optional<String> heap) throws IOException {
         if (!started.isDone()) return Optional.of("the node is still starting");
         if (!unmounting.writeLock().tryLock()) throw new IllegalStateException("the node is restarting or unmounting already");
         try {
             if (end.isDone() || handover.isOrdered()) throw new IllegalStateException("the node is stopping");
             var mount = volume.mounted();
             if (mount.isEmpty() && wanted != null && !lost) return Optional.of(wanted + " is being mounted");
-            var obstacle = new Restart(config, volume, cluster, handover).prepare(force);
+            var obstacle = new Restart(config, volume, cluster, handover, heap).prepare(force);
             if (obstacle.isPresent()) return obstacle;
             try {
                 // From now on the command waits for the successor.
@@ -276,6 +295,7 @@ final class Node implements ManagedNode, AutoCloseable {
         var health = new VolumeHealth(open, meters);
         health.addFacts(report);
         var conditions = new ArrayList<>(health.conditions());
+        conditions.addAll(host.conditions());
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
                 .ifPresent(copies -> conditions.addAll(copies.conditions()));
         Optional.ofNullable(cluster).flatMap(ClusterWatch::scrubOverdue).ifPresent(conditions::add);
@@ -346,6 +366,7 @@ final class Node implements ManagedNode, AutoCloseable {
         started.complete(null);
         history.close();
         agents.close();
+        host.close();
         try {
             if (cluster != null && wanted == null) cluster.awaitOtherMounts();
             if (cluster != null) cluster.close();

@@ -1,6 +1,6 @@
 package dev.cairn.node;
 
-import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.Threads;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.LogSetup;
@@ -8,18 +8,18 @@ import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
-import dev.cairn.node.layout.VolumeFiles;
+import dev.cairn.node.host.NodeLog;
 import dev.cairn.node.restart.Handover;
-import dev.cairn.node.restart.Successor;
+import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.node.systemd.ServiceManager;
 import dev.cairn.node.systemd.Shutdown;
-import dev.cairn.quorum.slots.QuorumNode;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.channels.FileLock;
-import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -36,6 +36,8 @@ public final class NodeRunner {
 
     /// Whoever asks whether a node lives here holds its lock for a moment, which must not keep one from starting.
     private static final Duration LOCK_WITHIN = Duration.ofSeconds(1);
+    /// Giving up would end the mount.
+    private static final Duration SUCCESSOR_LOCK_WITHIN = Duration.ofMinutes(10);
 
     /// How long a signal waits for a node that is starting.
     private static final Duration STARTED_WITHIN = Duration.ofSeconds(10);
@@ -43,8 +45,10 @@ public final class NodeRunner {
     private NodeRunner() {}
 
     /// Returns the exit code when the node has ended.
-    public static int run(NodeConfig config, Map<String, String> environment) {
-        return run(config, environment, _ -> {});
+    ///
+    /// @param file that the configuration is from; a restart reads it again
+    public static int run(NodeConfig config, Path file, Map<String, String> environment) {
+        return run(config, environment, new Handover(new StateDirectory(config.state()), file), _ -> {});
     }
 
     /// @param opened gets the node when its volume is open
@@ -55,22 +59,18 @@ public final class NodeRunner {
     /// As [#run], after a restart.
     static int resume(StateDirectory state, Map<String, String> environment) throws IOException {
         var handover = new Handover(state);
-        return run(handover.take(), environment, handover, _ -> {});
+        var config = handover.take();
+        return run(config, environment, handover, _ -> Threads.start("cairn-boot-files", () -> prepareNextStart(config, state, environment)));
     }
 
-    /// Tries what a start does, as far as that is possible beside the node that is about to restart.
-    static int checkHandover(StateDirectory state) {
+    /// A restart may have brought other settings, another heap, and a version with other units.
+    private static void prepareNextStart(NodeConfig config, StateDirectory state, Map<String, String> environment) {
         try {
-            var config = new Handover(state).read();
-            state.create();
-            requireTrusted(config);
-            VolumeFiles.require(config.volume(), state);
-            QuorumNode.startMounts(ConfigFactory.empty()).terminate();
-            System.out.println(Successor.AGREED);
-            return 0;
+            if (state.origin().isPresent()) state.configure(config);
+            var unit = BootUnit.of(state);
+            if (unit.isPresent()) unit.get().refresh(environment, LOG::warn);
         } catch (IOException | NodeConfig.Invalid e) {
-            System.out.println(e instanceof NoSuchFileException ? e.getMessage() + " is missing" : describe(e));
-            return 1;
+            LOG.warn("the files for the node's next start stay as they were: {}", describe(e));
         }
     }
 
@@ -81,7 +81,8 @@ public final class NodeRunner {
         var state = new StateDirectory(config.state());
         long pid = ProcessHandle.current().pid();
         var nodes = config.volume() instanceof NodeConfig.Owned ? RunningNodes.of(environment).members() : RunningNodes.of(environment);
-        try (var _ = lock(state); handover) {
+        try (var _ = lock(state, handover); handover) {
+            rotateLog(state);
             state.withdraw();    // of a node that was killed
             state.clearFailure();
             try {
@@ -97,6 +98,7 @@ public final class NodeRunner {
             try (var node = Node.start(config, state, MountPoints.of(environment), handover, opened.andThen(started::complete))) {
                 service.ready(config.state());
                 logStart();
+                service.watchUntil(node.end(), node::status);
                 int code = node.end().join();
                 LOG.info("stopping");
                 if (handover.isOrdered()) restart(node, handover);
@@ -115,10 +117,19 @@ public final class NodeRunner {
     private static void restart(Node node, Handover handover) throws IOException {
         try {
             node.close();
-        } catch (IOException | RuntimeException e) {
+        } catch (IOException | RuntimeException | LinkageError e) {
             LOG.warn("the node has not stopped in good order; its successor starts all the same", e);
         }
         handover.executeSuccessor();
+    }
+
+    /// systemd may start a node that fails every few seconds.
+    private static void rotateLog(StateDirectory state) {
+        try {
+            new NodeLog(state).rotate();
+        } catch (IOException e) {
+            LOG.warn("cannot rotate {}: {}", state.log(), describe(e));
+        }
     }
 
     private static void requireTrusted(NodeConfig config) throws IOException {
@@ -133,9 +144,11 @@ public final class NodeRunner {
                 self.totalCpuDuration().orElse(Duration.ZERO).toMillis());
     }
 
-    private static FileLock lock(StateDirectory state) throws IOException {
+    private static FileLock lock(StateDirectory state, Handover handover) throws IOException {
         state.create();
-        return state.lockPatiently(LOCK_WITHIN).orElseThrow(() -> new IOException("another node runs with the state in " + state.dir()
+        var lock = handover.isSuccessor() ? state.lockPatiently(SUCCESSOR_LOCK_WITHIN)
+                : state.isRestarting() ? Optional.<FileLock>empty() : state.lockPatiently(LOCK_WITHIN);
+        return lock.orElseThrow(() -> new IOException("another node runs with the state in " + state.dir()
                 + ": 'cairn status --state STATE' says what it does"));
     }
 

@@ -49,7 +49,7 @@ import org.slf4j.LoggerFactory;
 ///     /copies?do=list[&usage=true], /copies?do=set[&data=N][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
 ///     /copies?do=set&metadata_on=auto|any|NR,..., /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
 ///     /copies?do=cancel&device=NR,..., /copies?do=try-set&..., /copies?do=try-replace&device=NR,...&node=NODE&bytes=BYTES[&force=true],
-///     /secret[?without=NODE,...][&dry_run=true], /restart[?force=true]
+///     /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE]
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
 ///
@@ -174,7 +174,8 @@ public final class AdminHttp implements AutoCloseable {
             };
             case "/unmount" -> query -> done(node.unmount(dir(query), flag(query, "lazy")));
             case "/stop" -> query -> done(node.stop(flag(query, "lazy")));
-            case "/restart" -> query -> RestartReply.newBuilder().setWaitsFor(node.restart(flag(query, "force")).orElse(""));
+            case "/restart" -> query -> RestartReply.newBuilder()
+                    .setWaitsFor(node.restart(flag(query, "force"), Optional.ofNullable(query.get("heap"))).orElse(""));
             case "/sync" -> _ -> {
                 node.volume().sync();
                 var lost = node.volume().mounted().flatMap(mount -> mount.losses().takeForSync());

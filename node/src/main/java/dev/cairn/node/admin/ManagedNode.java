@@ -21,7 +21,7 @@ public interface ManagedNode {
 
     Optional<String> stop(boolean lazy) throws IOException;
 
-    Optional<String> restart(boolean force) throws IOException;
+    Optional<String> restart(boolean force, Optional<String> heap) throws IOException;
 
     LocalVolume volume();
 

@@ -218,8 +218,8 @@ public final class Cairn implements Callable<Integer> {
         }
 
         /// Runs a node in this process until the node ends, and takes its exit code.
-        public void runNode(NodeConfig config) {
-            exitWith(((Cairn) spec.root().userObject()).commands.node().applyAsInt(config, environment().variables()));
+        public void runNode(NodeConfig config, Path file) {
+            exitWith(((Cairn) spec.root().userObject()).commands.node().run(config, file, environment().variables()));
         }
 
         /// Prints one line. On a terminal, control characters in the arguments are escaped: see [Terminal].

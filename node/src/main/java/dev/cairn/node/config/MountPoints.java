@@ -89,7 +89,7 @@ public record MountPoints(Path dir) {
     }
 
     /// As `toRealPath`, but it asks the mount itself nothing, because a dead mount fails and a starting one does not answer yet.
-    private static Path withoutLinks(Path mountPoint) {
+    public static Path withoutLinks(Path mountPoint) {
         var path = mountPoint;
         try {
             for (int links = 0; links < LINKS_MAX && path.getParent() != null; links++) {

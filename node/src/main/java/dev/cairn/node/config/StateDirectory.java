@@ -71,9 +71,22 @@ public record StateDirectory(Path dir) {
         return dir.resolve("disk.img");
     }
 
+    public Path nodeLock() {
+        return dir.resolve("node.lock");
+    }
+
+    public Path restartLock() {
+        return dir.resolve("restart.lock");
+    }
+
+    /// What the last restart has made of changed settings, a line for each.
+    public Path restartNotes() {
+        return dir.resolve("restart.notes");
+    }
+
     /// Whether a node has ever been started here.
     public boolean hasRun() {
-        return Files.exists(dir.resolve("node.lock"));
+        return Files.exists(nodeLock());
     }
 
     /// Replaces a file durably, whole or not at all. Only the owner can read it.
@@ -143,7 +156,7 @@ public record StateDirectory(Path dir) {
 
     /// Taken by the node for its whole life; empty when another process has it. Kept until the process ends.
     public Optional<FileLock> lock() throws IOException {
-        var channel = FileChannel.open(dir.resolve("node.lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        var channel = FileChannel.open(nodeLock(), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
         FileLock lock = null;
         try {
             lock = channel.tryLock();
@@ -229,7 +242,13 @@ public record StateDirectory(Path dir) {
 
     /// Whether a node's process lives on this directory, whatever its files say.
     public boolean nodeAlive() {
-        return isLocked(dir.resolve("node.lock"));
+        // A restart may end between the first two looks.
+        return isLocked(nodeLock()) || isRestarting() || isLocked(nodeLock());
+    }
+
+    /// Whether a successor is on its way. Stopping the node would then end the mount that programs wait for.
+    public boolean isRestarting() {
+        return isLocked(restartLock());
     }
 
     /// Two commands that look at once must not take each other for a node: processes share the lock, and threads take turns.

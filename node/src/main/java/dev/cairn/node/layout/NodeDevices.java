@@ -23,6 +23,7 @@ import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.TimeGauge;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -107,6 +108,16 @@ public abstract class NodeDevices implements AutoCloseable {
 
     /// Throws if the same configuration would not start this node again.
     public void requireRestartable() throws IOException {}
+
+    /// Flushes and reads each open disk, and says why a successor would not get one of them.
+    public Optional<String> probeDisks(Duration within) {
+        return Optional.empty();
+    }
+
+    /// The devices that this node has open.
+    public List<Path> paths() {
+        return node.config.volume().paths();
+    }
 
     /// The node is about to stop.
     public void syncJournal(ServerQuestion server) {}

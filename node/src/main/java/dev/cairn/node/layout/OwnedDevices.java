@@ -33,6 +33,7 @@ import dev.cairn.quorum.server.DeviceSizes;
 import dev.cairn.quorum.server.ServerEntity;
 import dev.cairn.quorum.server.persistence.JournalDisks;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -116,6 +117,21 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
     @Override
     public boolean servesDisks() {
         return true;
+    }
+
+    @Override
+    public void requireRestartable() throws IOException {
+        new MemberFile(node.state).requireAddress();
+    }
+
+    @Override
+    public Optional<String> probeDisks(Duration within) {
+        return disks.probe(within);
+    }
+
+    @Override
+    public List<Path> paths() {
+        return disks.paths();
     }
 
     /// {@inheritDoc} It may be the last one that the majority needs, and its disks should have what the other mounts have just committed.

@@ -4,6 +4,8 @@ import dev.cairn.block.DeviceCall;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceHealth;
+import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Disk;
 import dev.cairn.block.DiskActivity;
 import dev.cairn.block.DiskIdentity;
@@ -11,6 +13,7 @@ import dev.cairn.block.DiskSearch;
 import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
+import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
@@ -108,6 +111,8 @@ final class DiskKeeper {
     private volatile Opening opening;
     private volatile String notOpen;
     private volatile boolean missing;
+    /// The latest [#probe], so that a disk that hangs costs one thread.
+    private volatile CompletableFuture<Boolean> lostItsPath = CompletableFuture.completedFuture(false);
     private volatile DeviceHealth.Ongoing probing;
     private volatile Optional<DiskActivity> activity = Optional.empty();
     /// Guarded by this.
@@ -279,6 +284,27 @@ final class DiskKeeper {
                 return now == null ? missing : !failed.equals(now);
             });
         }
+    }
+
+    /// Says why the disk could not be closed and opened again now. A disk may answer reads from its cache, and hang on a flush.
+    Optional<String> probe(Duration within) {
+        var open = opening;
+        if (lostItsPath.isDone()) {
+            if (open == null || open.failure != null) {
+                return Optional.empty();
+            }
+            // The gate reports a failed flush.
+            var flush = gate.ask(new DeviceCall(new DeviceUser(0, 0), new DeviceOperation.Flush(), Duration.ZERO));
+            lostItsPath = flush.handleAsync((_, failed) -> {
+                var _ = open.disk.generation();
+                return failed == null && !open.disk.isAtItsPath();
+            }, Threads.each("cairn-disk-probe"));
+        }
+        if (!Threads.await(lostItsPath, within)) {
+            return Optional.of(path + " does not answer; if the disk is dead, detach it");
+        }
+        return Optional.of(path + " no longer leads to the disk that the node has open; bring that name back")
+                .filter(_ -> lostItsPath.join());
     }
 
     boolean isOpenAt(Path other) {

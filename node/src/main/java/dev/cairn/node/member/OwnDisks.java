@@ -27,6 +27,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -352,6 +353,16 @@ public final class OwnDisks implements AutoCloseable {
 
     public List<DeviceGate> gates() {
         return keepers.values().stream().map(keeper -> keeper.gate).toList();
+    }
+
+    /// Of the disks that are open.
+    public List<Path> paths() {
+        return keepers.values().stream().map(DiskKeeper::opening).filter(Objects::nonNull).map(open -> open.path).sorted().toList();
+    }
+
+    /// Says which disk does not answer now, or could not be opened again.
+    public Optional<String> probe(Duration within) {
+        return keepers.values().stream().flatMap(keeper -> keeper.probe(within).stream()).findFirst();
     }
 
     /// For each disk that cannot be used, why.

@@ -24,10 +24,14 @@ import org.slf4j.LoggerFactory;
 public final class Handover implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Handover.class);
     private static final int VERSION = 1;
+    private static final long HEAP_BYTES_SPARE = 128 << 20;
     private static final String CONFIG = "restart.conf";
     private static final String SAVED = "restart.state";
 
     private final StateDirectory state;
+    private final RestartLock lock;
+    /// See [#configFile].
+    private String configFile;
     /// Null when there is nothing to take over, or not any more.
     private volatile SavedNode inherited;
     private volatile SavedMount.Connection unserved;
@@ -35,19 +39,40 @@ public final class Handover implements AutoCloseable {
     private volatile boolean cancelled;
 
     public Handover(StateDirectory state) {
+        this(state, state.config());
+    }
+
+    public Handover(StateDirectory state, Path configFile) {
         this.state = state;
+        this.configFile = configFile.toString();
+        lock = new RestartLock(state);
     }
 
     // ---- the predecessor
 
     /// Returns the installed program if it can take over from a node like this.
-    Successor check(NodeConfig config, SavedNode.Builder saved) throws IOException {
+    Successor check(NodeConfig config, SavedNode.Builder saved, Optional<String> heap) throws IOException {
         var next = Successor.installed(state, !saved.hasMount() ? List.of()
-                : List.of(config.mounts().getFirst().dir(), Path.of(saved.getMount().getConnection().getPoint())));
-        state.store(CONFIG, config.toHocon());
-        write(saved);
+                : List.of(config.mounts().getFirst().dir(), Path.of(saved.getMount().getConnection().getPoint())), heap);
+        if (heap.isPresent() && !heap.get().equals(System.getenv(StateDirectory.HEAP_VARIABLE))) {
+            saved.setHeapBytesMin(neededHeapBytes());
+        }
+        configure(config);
+        write(saved.setConfigFile(configFile));
+        Files.deleteIfExists(state.restartNotes());
         next.check();
         return next;
+    }
+
+    private static long neededHeapBytes() {
+        var runtime = Runtime.getRuntime();
+        runtime.gc();
+        return Math.min(runtime.maxMemory(), HEAP_BYTES_SPARE + 2 * (runtime.totalMemory() - runtime.freeMemory()));
+    }
+
+    /// Sets what the successor starts with.
+    void configure(NodeConfig config) throws IOException {
+        state.store(CONFIG, config.toHocon());
     }
 
     /// The point of no return: the successor starts when the node has ended.
@@ -57,6 +82,7 @@ public final class Handover implements AutoCloseable {
             if (cancelled) {
                 throw new IOException("the node is stopping");
             }
+            lock.take();
             unserved = saved.hasMount() ? saved.getMount().getConnection() : null;
             successor = next;
         }
@@ -75,7 +101,7 @@ public final class Handover implements AutoCloseable {
     public void executeSuccessor() throws IOException {
         if (isOrdered() && !cancelled) {
             LOG.info("restarting: {} takes over", successor.program().getFirst());
-            successor.execute(unserved == null ? -1 : unserved.getFd());
+            successor.execute(unserved == null ? -1 : unserved.getFd(), lock.descriptors());
         }
     }
 
@@ -108,15 +134,37 @@ public final class Handover implements AutoCloseable {
             throw new IOException("version " + Formats.programVersion() + " lacks features that the running mount uses");
         }
         inherited = saved;
+        configFile = saved.getConfigFile();
         return NodeConfig.load(state.dir().resolve(CONFIG));
+    }
+
+    /// The file that the node was started with, unless version 0.4 has started it.
+    Optional<Path> configFile() {
+        return configFile.isEmpty() ? Optional.empty() : Optional.of(Path.of(configFile));
+    }
+
+    /// After [#read].
+    long heapBytesMin() {
+        return inherited.getHeapBytesMin();
     }
 
     /// As [#read], in the process that has the connection.
     public NodeConfig take() throws IOException {
         var config = read();
         unserved = inherited().map(SavedMount::getConnection).orElse(null);
+        lock.inherit();
         deleteFiles();
         return config;
+    }
+
+    /// Valid until the mount is served.
+    public boolean isSuccessor() {
+        return inherited != null;
+    }
+
+    /// The node has started, so the restart is over.
+    public void finish() {
+        lock.release();
     }
 
     /// The mounts to start with. A restart does not mount what was not mounted.

@@ -8,14 +8,16 @@ import dev.cairn.node.volume.LocalMount;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.SavedNode;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// The steps of a restart that can be undone: see docs/design/restart.md. After an exception the node serves on.
-public record Restart(NodeConfig config, LocalVolume volume, ClusterWatch cluster, Handover handover) {
+public record Restart(NodeConfig config, LocalVolume volume, ClusterWatch cluster, Handover handover, Optional<String> heap) {
     private static final Logger LOG = LoggerFactory.getLogger(Restart.class);
+    private static final Duration DISK_WITHIN = Duration.ofSeconds(10);
 
     /// Returns what has to happen first. If there is nothing, the mount is paused, and the [Handover] is ordered.
     public Optional<String> prepare(boolean force) throws IOException {
@@ -27,7 +29,7 @@ public record Restart(NodeConfig config, LocalVolume volume, ClusterWatch cluste
         }
         var saved = SavedNode.newBuilder().setFormat(volume.devices().label().format());
         if (mount.isEmpty()) {
-            var successor = handover.check(config, saved);
+            var successor = handover.check(config, saved, heap);
             obstacle = waitsFor(force);
             if (obstacle.isEmpty()) {
                 handover.order(successor, saved);
@@ -49,7 +51,7 @@ public record Restart(NodeConfig config, LocalVolume volume, ClusterWatch cluste
 
     private Optional<String> withTurn(LocalMount mount, SavedNode.Builder saved, boolean force) throws IOException {
         saved.getMountBuilder().setConnection(mount.session.connection());
-        var successor = handover.check(config.withMounts(List.of(config.mountAt(mount.dir()))), saved);
+        var successor = handover.check(config.withMounts(List.of(config.mountAt(mount.dir()))), saved, heap);
         // What is committed now does not prolong the pause.
         mount.sync();
         var obstacle = waitsFor(force);
@@ -61,6 +63,7 @@ public record Restart(NodeConfig config, LocalVolume volume, ClusterWatch cluste
             LOG.info("restarting: the calls on {} are brought to rest", mount.dir());
             pause.begin();
             pause.save(saved.getMountBuilder());
+            mount.session.longReplies.save(saved.getMountBuilder());
             handover.order(successor, saved);
             LOG.info("restarting: {} open files, {} file locks and {} calls are handed over", saved.getMount().getFilesCount(),
                     saved.getMount().getFileLocksCount(), saved.getMount().getRequestsCount());
@@ -80,7 +83,8 @@ public record Restart(NodeConfig config, LocalVolume volume, ClusterWatch cluste
             throw new IOException("slot %d runs Cairn 0.3, which cannot keep a mount's locks; upgrade it first"
                     .formatted(older.get().getNr()));
         }
-        return force ? Optional.empty() : rules.waitsFor();
+        return (force ? Optional.<String>empty() : rules.waitsFor()).or(() -> HangingDisks.of(ProcessHandle.current().pid(), DISK_WITHIN))
+                .or(() -> volume.devices().probeDisks(DISK_WITHIN));
     }
 
     private void requirePossible(Optional<LocalMount> mount) throws IOException {

@@ -1,12 +1,11 @@
 package dev.cairn.node.restart;
 
-import dev.cairn.block.Threads;
+import dev.cairn.linux.ChildProcess;
 import dev.cairn.linux.ProcessCalls;
 import dev.cairn.node.config.StateDirectory;
 import java.io.File;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -14,6 +13,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -27,11 +27,12 @@ public record Successor(List<String> program, Map<String, String> environment, S
     private static final Duration CHECKED_WITHIN = Duration.ofSeconds(60);
 
     /// @param mountPoints nothing below them answers until the successor serves, so its start must not look there
-    static Successor installed(StateDirectory state, List<Path> mountPoints) throws IOException {
+    static Successor installed(StateDirectory state, List<Path> mountPoints, Optional<String> heap) throws IOException {
         Predicate<String> paused = path -> mountPoints.stream().anyMatch(Path.of(path)::startsWith);
         var home = System.getProperty("java.home");
         var launcher = System.getProperty("cairn.launcher");
         var environment = new HashMap<>(System.getenv());
+        heap.ifPresent(size -> environment.put(StateDirectory.HEAP_VARIABLE, size));
         environment.keySet().removeAll(List.of("PWD", "OLDPWD"));
         for (var search : List.of("PATH", "LD_LIBRARY_PATH")) {
             environment.computeIfPresent(search, (_, dirs) ->
@@ -41,6 +42,7 @@ public record Successor(List<String> program, Map<String, String> environment, S
         if (launcher == null) {
             var java = new ArrayList<>(List.of(home + "/bin/java"));
             java.addAll(ManagementFactory.getRuntimeMXBean().getInputArguments());
+            heap.ifPresent(size -> java.addAll(List.of(("-Xmx" + size).split("\\s+"))));
             java.addAll(List.of("-cp", Stream.of(System.getProperty("java.class.path").split(":"))
                     .map(entry -> Path.of(entry).toAbsolutePath().toString()).collect(Collectors.joining(":")), MAIN_CLASS));
             return new Successor(java, environment, state);
@@ -49,8 +51,10 @@ public record Successor(List<String> program, Map<String, String> environment, S
         if (Path.of(home).startsWith(Path.of(launcher).getParent()) || !Files.isExecutable(Path.of(home, "bin", "java"))) {
             environment.remove("CAIRN_JAVA");
         }
-        if (paused.test(launcher) || paused.test(Path.of(launcher).toRealPath().toString())) {
-            throw new IOException(launcher + " lies on the node's own mount; install Cairn elsewhere");
+        for (var file : List.of(launcher, environment.getOrDefault("CAIRN_JAR", launcher), home)) {
+            if (paused.test(file) || paused.test(new File(file).getCanonicalPath())) {
+                throw new IOException(file + " lies on the node's own mount; install it elsewhere");
+            }
         }
         return new Successor(List.of(launcher), environment, state);
     }
@@ -62,27 +66,23 @@ public record Successor(List<String> program, Map<String, String> environment, S
     /// Runs the program beside this node, and throws unless it accepts the files of the [Handover].
     void check() throws IOException {
         var log = state.dir().resolve("restart.log");
-        state.store(log.getFileName().toString(), "");
-        var builder = new ProcessBuilder(command(CHECK)).directory(new File("/")).redirectErrorStream(true).redirectOutput(log.toFile());
-        builder.environment().clear();
-        builder.environment().putAll(environment);
-        var process = builder.start();
-        if (!Threads.await(process.onExit(), CHECKED_WITHIN)) {
-            process.destroyForcibly();
+        var inRoot = Stream.concat(Stream.of("/bin/sh", "-c", "cd / && exec \"$@\"", "cairn"), command(CHECK).stream()).toList();
+        var result = ChildProcess.run(inRoot, environment, CHECKED_WITHIN);
+        var said = result.output();
+        state.store(log.getFileName().toString(), said);
+        if (result.late()) {
             throw new IOException("the installed version has not started within %d s; see %s".formatted(CHECKED_WITHIN.toSeconds(), log));
         }
-        var said = new String(Files.readAllBytes(log), StandardCharsets.UTF_8);
-        if (process.exitValue() != 0 || !said.contains(AGREED)) {
+        if (result.code() != 0 || !said.contains(AGREED)) {
             var why = said.contains(CHECK) ? "it is older than 0.4"
-                    : said.lines().filter(line -> !line.contains("Picked up ")).findFirst().orElse("exit code " + process.exitValue());
+                    : said.lines().filter(line -> !line.contains("Picked up ")).findFirst().orElse("exit code " + result.code());
             throw new IOException("the installed version cannot take over (%s); see %s".formatted(why.replaceFirst("^cairn: ", ""), log));
         }
         Files.delete(log);
     }
 
-    /// Returns only by an exception. Closing any descriptor of the lock file would give the state directory free.
-    void execute(int connectionFd) throws IOException {
-        var lock = state.dir().toRealPath().resolve("node.lock");
-        ProcessCalls.execute(command(RESUME), environment, fd -> fd == connectionFd || ProcessCalls.isOf(fd, lock));
+    /// Returns only by an exception.
+    void execute(int connectionFd, List<Integer> lockFds) throws IOException {
+        ProcessCalls.execute(command(RESUME), environment, fd -> fd == connectionFd || lockFds.contains(fd));
     }
 }

@@ -96,6 +96,17 @@ public record Condition(Name name, String what, String action) {
                 + "if other machines have room for its copies"),
         /// Bad blocks were healed within the last day.
         BAD_BLOCKS(Severity.WARNING, "nothing is lost: run 'cairn scrub start DIR', and replace the disk if the number grows"),
+        /// A disk reports its own decay through SMART.
+        DISK_DECAYING(Severity.WARNING, "run 'cairn scrub start DIR'; if the disk is failing or its numbers grow, "
+                + "run 'cairn device replace NR PATH DIR' while it can still be read"),
+        /// A former RAID may take a disk away at the next boot.
+        RAID_SIGNATURE(Severity.WARNING, "before the next boot, stop the node and run wipefs -a on that device, which leaves Cairn's label; "
+                + "then start the node, and run 'cairn scrub start DIR'"),
+        /// The state directory's disk is nearly full, or read-only.
+        STATE_DISK_FULL(Severity.WARNING, "free space on that disk, or repair it: the node needs it for its journal, its log and its next start"),
+        /// Files were written to the mount point while the volume was not mounted.
+        FILES_HIDDEN(Severity.WARNING, "they are not in the volume: reach them through a bind mount of the parent directory, "
+                + "and move or delete them; see docs/operations/host.md"),
         /// Metadata space is used up.
         METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, add a disk with "
                 + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),

@@ -4,6 +4,7 @@ import dev.cairn.linux.MountTable;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
+import dev.cairn.node.host.BareMountPoint;
 import dev.cairn.node.member.MemberFile;
 import dev.cairn.quorum.journal.FileTree;
 import java.io.IOException;
@@ -15,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
 /// The systemd units that `cairn up --at-boot` writes for one state directory: the node's, and a template for its tier agents.
@@ -23,6 +25,7 @@ import java.util.stream.Collectors;
 /// @param name without `.service`
 public record BootUnit(StateDirectory state, String name) {
     private static final Path UNITS = Path.of("/etc/systemd/system");
+    private static final Path NEEDRESTART = Path.of("/etc/needrestart/conf.d");
     private static final String NAME_FILE = "unit";
     private static final int NAME_CHARS_MAX = 100;
     private static final List<String> KEPT_VARIABLES = List.of("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS");
@@ -151,7 +154,29 @@ public record BootUnit(StateDirectory state, String name) {
         for (var mount : config.mounts()) {
             replace(UNITS.resolve(agent("")), AGENT.formatted(header(), service(), variables, argument(launcher()), argument(mount.dir())));
         }
+        // After an update of a library, needrestart(1) would stop the node, and so end the mount.
+        Files.createDirectories(NEEDRESTART);
+        replace(needrestartFile(), "# Written by Cairn.\n$nrconf{override_rc}{qr(^%s\\.service$)} = 0;\n".formatted(name));
         Systemctl.run("daemon-reload");
+    }
+
+    private Path needrestartFile() {
+        return NEEDRESTART.resolve(name + ".conf");
+    }
+
+    /// For a node that has restarted. Of its environment only the JAR counts, because the rest may come from a drop-in.
+    public void refresh(Map<String, String> environment, Consumer<String> warn) throws IOException {
+        if (launcher() != null && lines().stream().anyMatch(line -> line.contains(argument(launcher())))) {
+            write(Map.of("CAIRN_JAR", environment.getOrDefault("CAIRN_JAR", "")), state.heap(Map.of()));
+        }
+        protectMountPoint(true, warn);
+    }
+
+    /// The boot does not wait for the volume, so an enabled unit's mount point must refuse the jobs that come too early.
+    public void protectMountPoint(boolean protect, Consumer<String> warn) {
+        if (isEnabled()) {
+            NodeConfig.load(state.config()).mounts().forEach(mount -> new BareMountPoint(mount.dir()).setImmutable(protect, warn));
+        }
     }
 
     private String variables(Map<String, String> environment) throws IOException {
@@ -229,6 +254,7 @@ public record BootUnit(StateDirectory state, String name) {
         Systemctl.run("stop", unit.service(), unit.agent("*"));
         if (!unit.isEnabled()) {
             Files.deleteIfExists(UNITS.resolve(unit.agent("")));
+            Files.deleteIfExists(unit.needrestartFile());
             Files.delete(unit.file());
             Files.delete(state.dir().resolve(NAME_FILE));
             Systemctl.run("daemon-reload");

@@ -1,12 +1,16 @@
 package dev.cairn.node.systemd;
 
 import dev.cairn.block.Poll;
+import dev.cairn.block.Worker;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.config.Advice;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -16,10 +20,37 @@ public final class ServiceManager {
     /// systemd's queue can be full during a boot, and a lost READY would leave the unit starting for ever.
     private static final Poll RETRIES = new Poll(Duration.ofSeconds(30), Duration.ofMillis(100));
 
+    /// Far longer than any pause of a sound JVM, because the watchdog's kill ends the mount.
+    private static final Duration WATCHDOG = Duration.ofMinutes(5);
+    private static final int PINGS_PER_PERIOD = 10;
+
     private final String socket;
+    private final long watchdogMicros;
 
     public ServiceManager(Map<String, String> environment) {
         socket = environment.getOrDefault("NOTIFY_SOCKET", "");
+        var ofUnit = environment.getOrDefault("WATCHDOG_USEC", "");
+        watchdogMicros = ofUnit.matches("[1-9]\\d{0,14}") ? Long.parseLong(ofUnit) : TimeUnit.MICROSECONDS.convert(WATCHDOG);
+    }
+
+    /// Waits for the node's end under systemd's watchdog. The node arms it, and not the unit, because a successor may wait long for
+    /// other machines, or be of a version that sends no pings.
+    ///
+    /// @param liveness returns unless the node hangs
+    public void watchUntil(CompletableFuture<?> end, Runnable liveness) {
+        if (socket.isEmpty()) {
+            return;
+        }
+        send("WATCHDOG_USEC=" + watchdogMicros);
+        try (var pings = new Worker("watchdog", Duration.of(watchdogMicros / PINGS_PER_PERIOD, ChronoUnit.MICROS), () -> {
+            send("WATCHDOG=1");
+            liveness.run();
+        })) {
+            pings.start();
+            end.join();
+        } finally {
+            send("WATCHDOG_USEC=0");
+        }
     }
 
     public void starting(Path state) {

@@ -1,15 +1,16 @@
 package dev.cairn.node.systemd;
 
+import dev.cairn.linux.ChildProcess;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.List;
+import java.time.Duration;
+import java.util.stream.Stream;
 
 /// Runs systemctl(1).
 final class Systemctl {
     /// Longer than a node's unit may take to stop.
-    private static final String WITHIN_SECONDS = "260";
+    private static final Duration ENDS_WITHIN = Duration.ofSeconds(260);
 
     private Systemctl() {}
 
@@ -20,15 +21,7 @@ final class Systemctl {
 
     /// Returns the command's output.
     static String run(String... arguments) throws IOException {
-        var builder = new ProcessBuilder("timeout", WITHIN_SECONDS, "systemctl").redirectErrorStream(true);
-        builder.command().addAll(List.of(arguments));
-        builder.environment().remove("NOTIFY_SOCKET");
-        var process = builder.start();
-        var output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8).strip();
-        int code = process.onExit().join().exitValue();
-        if (code != 0) {
-            throw new IOException("systemctl %s ended with %d: %s".formatted(String.join(" ", arguments), code, output.replace('\n', ' ')));
-        }
-        return output;
+        var command = Stream.concat(Stream.of("systemctl"), Stream.of(arguments)).toList();
+        return ChildProcess.run(command, ENDS_WITHIN).orThrow(String.join(" ", command));
     }
 }

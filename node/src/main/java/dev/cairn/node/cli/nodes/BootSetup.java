@@ -5,7 +5,9 @@ import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.ThisUser;
+import dev.cairn.node.host.Updatedb;
 import dev.cairn.node.systemd.BootUnit;
+import dev.cairn.text.Reason;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -34,6 +36,13 @@ record BootSetup(StateCommand command) {
         unit.write(command.environment().variables(), state.heap(Map.of()));
         unit.setEnabled(true);
         try {
+            if (Updatedb.pruneCairn()) {
+                command.environment().err().println("cairn up: added fuse.cairn to PRUNEFS in /etc/updatedb.conf");
+            }
+        } catch (IOException e) {
+            command.progress().warn("add fuse.cairn to PRUNEFS in /etc/updatedb.conf, which Cairn cannot change: " + Reason.of(e));
+        }
+        try {
             TrustedPath.require(Path.of(System.getProperty("cairn.launcher")));
         } catch (IOException e) {
             command.progress().warn("root will run this program at every boot, but " + e.getMessage());
@@ -53,7 +62,12 @@ record BootSetup(StateCommand command) {
         }
     }
 
+    void protectMountPoint(boolean protect) throws IOException {
+        BootUnit.of(command.state()).ifPresent(unit -> unit.protectMountPoint(protect, command.progress()::warn));
+    }
+
     void disable() throws IOException {
+        protectMountPoint(false);
         var unit = BootUnit.of(command.state());
         if (unit.isPresent()) {
             unit.get().setEnabled(false);

@@ -267,7 +267,7 @@ final class DeviceCommand extends Cairn.Group {
             }
             latest = begun;
             if (!noWait) {
-                progress().follow(() -> "emptying " + devices + activity(), () -> hasEnded(process, node, numbers));
+                progress().follow(() -> "emptying " + devices + activity(), () -> hasEnded(process, numbers));
             }
             if (json) {
                 json(latest.toBuilder().clearRemoved().addAllRemoved(numbers).setShortfallBytes(begun.getShortfallBytes())
@@ -313,15 +313,15 @@ final class DeviceCommand extends Cairn.Group {
             return latest.getDevicesList().stream().anyMatch(one -> numbers.contains(one.getNr()) && !one.getState().equals("removing"));
         }
 
-        private boolean hasEnded(NodeProcess process, NodeClient node, List<Integer> numbers) {
+        private boolean hasEnded(NodeProcess process, List<Integer> numbers) {
             LockSupport.parkNanos(ASK_EVERY.toNanos());
             try {
-                latest = process.acrossRestart(() -> CopiesCommand.order(node, "do=list"));
+                latest = process.acrossRestart(node -> CopiesCommand.order(node, "do=list"));
                 // Force gives up only the blocks that are known to be unreadable by then. For a device that is out it gives up more.
                 boolean again = force && latest.getUnreadableBytes() > 0 && !latest.hasRepair() && !isCancelled(numbers)
                         && latest.getDevicesList().stream().allMatch(one -> !numbers.contains(one.getNr()) || one.getWhyOut().isEmpty());
                 if (again) {
-                    latest = process.acrossRestart(() -> order(node, numbers, false));
+                    latest = process.acrossRestart(node -> order(node, numbers, false));
                 }
             } catch (CommandFailure _) {
                 // There is no server at the moment. The next one goes on with the removal.

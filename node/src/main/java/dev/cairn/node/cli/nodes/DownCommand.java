@@ -77,6 +77,7 @@ final class DownCommand extends StateCommand {
     }
 
     private static CommandFailure notInTime(StateDirectory state) {
+        if (state.isRestarting()) return new CommandFailure("the node is restarting; " + NodeProcess.DURING_RESTART);
         var pid = state.running().map(node -> "kill -9 " + node.pid() + " is safe: nothing that was synced is lost").orElse("its log says why");
         return new CommandFailure("the node is still stopping" + obstacle(state) + ", see " + state.log() + "; wait with 'cairn down --state STATE', or " + pid);
     }

@@ -58,7 +58,7 @@ final class MountCommand extends Cairn.Subcommand {
         if (parsed.volume() instanceof NodeConfig.Rescue(var devices, var _)) {
             var fsid = StoppedVolume.label(devices.pair()).fsidText();
             var config = RescueMount.configure(this, parsed, new NodeConfig.Rescue(devices, StateCommand.journals(environment(), named, fsid)), fsid, dir);
-            if (foreground) runNode(config);
+            if (foreground) runNode(config, new StateDirectory(config.state()).config());
             else RescueMount.start(this, config);
             return;
         }
@@ -71,7 +71,7 @@ final class MountCommand extends Cairn.Subcommand {
         var config = parsed.withState(state.dir());
         state.configure(config);
         state.setOrigin(Optional.empty());
-        if (foreground) runNode(config);
+        if (foreground) runNode(config, state.config());
         else new NodeProcess(environment(), state, progress()).start();
     }
 

@@ -28,6 +28,6 @@ final class NodeCommand extends Cairn.Subcommand {
             state.setOrigin(Optional.of(environment().absolute(config)).filter(file -> !file.equals(state.config())));
             state.configure(settings);
         }
-        runNode(settings);
+        runNode(settings, environment().absolute(config));
     }
 }

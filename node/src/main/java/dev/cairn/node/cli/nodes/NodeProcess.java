@@ -20,7 +20,6 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -31,7 +30,7 @@ import java.util.Optional;
 record NodeProcess(Environment environment, StateDirectory state, Progress progress) {
     static final Duration USABLE_WITHIN = Duration.ofSeconds(90);
     private static final Duration STOPS_WITHIN = Duration.ofSeconds(30);
-    private static final long LOG_BYTES_MAX = 16 << 20;
+    static final String DURING_RESTART = "wait: programs keep the mount and go on when the node has started, but stopping the node would end the mount";
     private static final String LAUNCHER = "cairn.launcher", READY = "it has just become ready";
 
     static NodeProcess of(NodeClient node, Cairn.Subcommand caller) throws IOException {
@@ -40,7 +39,6 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
 
     void start() throws IOException {
         state.clearFailure();
-        keepLogSmall();
         var heap = state.heap(environment.variables());
         var unit = BootUnit.of(state).filter(BootUnit::isEnabled).filter(_ -> BootUnit.obstacle().isEmpty());
         if (unit.isPresent()) startAs(unit.get(), heap);
@@ -114,19 +112,41 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     }
 
     interface Question<T> {
-        T ask() throws IOException;
+        T ask(NodeClient node) throws IOException;
     }
 
-    /// Asks again if the node was restarting. Its successor has the same port and token.
+    /// Asks again if the node was restarting. Its successor may have another port.
     <T> T acrossRestart(Question<T> question) throws IOException {
         try {
-            return question.ask();
+            return question.ask(client());
         } catch (IOException | CommandFailure e) {
             var running = state.running();
             if (!state.nodeAlive() || (running.isPresent() && !new NodeClient(running.get()).status().has(Condition.Name.STARTING))) throw e;
         }
         awaitUsable();
-        return question.ask();
+        return question.ask(client());
+    }
+
+    private NodeClient client() throws IOException {
+        return new NodeClient(state.running().orElseThrow(() -> new IOException("the node has ended; see " + state.log())));
+    }
+
+    /// Waits for as long as the mount's programs do.
+    void awaitSuccessor() {
+        while (!awaitUsableOnce(null)) {
+            requireStillStarting();
+            progress.warn("the restart goes on, also without this command; " + DURING_RESTART);
+        }
+    }
+
+    private void requireStillStarting() {
+        try {
+            var status = client().status();
+            if (!status.has(Condition.Name.STARTING) && !status.serves() && waitsForOthers().isEmpty())
+                throw new CommandFailure(advice().complete("restarted, but " + status.report().getWhyNotReady() + "; 'cairn status --state STATE' says what to do"));
+        } catch (IOException e) {
+            // The successor does not answer yet. The next round notices if it has ended.
+        }
     }
 
     /// Of a node that somebody has started.
@@ -137,7 +157,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     private void awaitUsable(Process process) {
         while (!awaitUsableOnce(process)) {
             // Other machines and operators may come whenever they like, and a conversion takes as long as the volume is large.
-            if (waitsForOthers().isPresent()) continue;
+            if (waitsForOthers().isPresent() || state.isRestarting()) continue;
             var why = whyNotReady();
             if (!why.contains(Format1Conversion.CONVERTING) && !why.contains(RescueDevices.PREPARING) && !why.equals(READY))
                 throw new CommandFailure("the node is not usable after " + USABLE_WITHIN.toSeconds() + " s: " + why
@@ -225,10 +245,5 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
         }
         command.addAll(List.of("node-in-background", state.config().toString()));
         return command;
-    }
-
-    private void keepLogSmall() throws IOException {
-        if (Files.exists(state.log()) && Files.size(state.log()) > LOG_BYTES_MAX)
-            Files.move(state.log(), state.dir().resolve("node.log.1"), StandardCopyOption.REPLACE_EXISTING);
     }
 }

@@ -115,7 +115,7 @@ final class ScrubCommand extends Cairn.Group {
             while (await && report.getState() == ScrubReport.State.RUNNING) {
                 progress().now(advice().complete(headline(report)));
                 Thread.sleep(ASK_EVERY);
-                report = process.acrossRestart(() -> node.scrub("status"));
+                report = process.acrossRestart(present -> present.scrub("status"));
             }
             progress().now("");
             show(report);

@@ -58,18 +58,20 @@ final class StatusCommand extends StateCommand.Printing {
             failIf(!status.healthy() || status.has(Condition.Name.STARTING));
         } catch (IOException e) {
             problem(state, new Condition(Condition.Name.NOT_ANSWERING,
-                    "the node with pid " + running.pid() + " does not answer at " + running.http() + " (" + e.getMessage() + ")"), Cairn.FAILED);
+                    "the node with pid " + running.pid() + " does not answer at " + running.http() + " (" + e.getMessage() + ")",
+                    state.isRestarting() ? NodeProcess.DURING_RESTART : Condition.Name.NOT_ANSWERING.action), Cairn.FAILED);
         }
     }
 
     private static String howToStart(StateDirectory state) {
         if (!state.exists()) return "check the path, or make a volume with 'cairn up --state STATE DIR', where DIR is its mount point";
+        if (state.isRestarting()) return NodeProcess.DURING_RESTART;
         return state.nodeAlive() ? Condition.Name.STARTING.action : state.howToStartService().orElse(Condition.Name.NOT_RUNNING.action);
     }
 
     private static String whyNotRunning(StateDirectory state) {
         if (!state.exists()) return "there is no volume in " + state.dir();
-        if (state.nodeAlive()) return "the node is starting, see " + state.log();
+        if (state.nodeAlive()) return "the node is " + (state.isRestarting() ? "restarting" : "starting") + ", see " + state.log();
         return "the node is not running" + state.failure().map(why -> "; it ended because: " + why).orElse("");
     }
 

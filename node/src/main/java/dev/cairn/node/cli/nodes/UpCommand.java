@@ -10,6 +10,7 @@ import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.host.BareMountPoint;
 import dev.cairn.node.layout.PairNames;
 import dev.cairn.node.layout.VolumeFiles;
 import dev.cairn.node.member.JoinToken;
@@ -147,6 +148,7 @@ final class UpCommand extends StateCommand {
                 throw usage("there is a volume in " + state.dir() + " already: --meta-size and --data-size are for new ones");
             if (atBoot) new BootSetup(this).enable(dir);
             bringUp(state, dir);
+            new BootSetup(this).protectMountPoint(true);
         }
     }
 
@@ -226,10 +228,11 @@ final class UpCommand extends StateCommand {
             return;
         }
         if (!wanted(config, dir).equals(config.withMounts(List.of(config.mountAt(dir)))))
-            throw new CommandFailure("the node runs with " + (transportName == null ? "other options" : "another transport") + "; run '" + commandLine("down") + "' first");
+            throw new CommandFailure("the node runs with " + (transportName == null ? "other options" : "another transport") + "; run '" + commandLine("down")
+                    + "' first, or give -o to '" + commandLine("restart") + "'");
         process.awaitAnswering();
         if (!state.heap(environment().variables()).equals(state.heap(Map.of())))
-            progress().warn("the running node keeps its heap; for another one, run '" + commandLine("down") + "' first");
+            progress().warn("the running node keeps its heap; for another one, run '" + commandLine("restart") + "' with CAIRN_HEAP");
         var port = new NodeClient(state.running().orElseThrow(() -> new CommandFailure("the node has just ended; try again")));
         boolean comes = config.mounts().stream().anyMatch(mount -> mount.dir().equals(dir)) && port.status().has(Condition.Name.STARTING);
         var served = servedMounts(port);
@@ -268,6 +271,7 @@ final class UpCommand extends StateCommand {
         });
         if (Files.exists(dir) && !Files.isDirectory(dir)) throw new CommandFailure(dir + " is not a directory");
         Files.createDirectories(dir);
+        if (BareMountPoint.hasFiles(dir)) progress().warn(dir + " has files that are not in the volume, and the mount hides them");
     }
 
     private NodeConfig wanted(NodeConfig config, Path dir) {
@@ -277,6 +281,7 @@ final class UpCommand extends StateCommand {
 
     private void remember(StateDirectory state, NodeConfig config, Path dir) throws IOException {
         var wanted = wanted(config, dir);
+        if (config.mounts().stream().anyMatch(mount -> !mount.dir().equals(dir))) new BootSetup(this).protectMountPoint(false);
         if (!config.equals(wanted)) state.configure(wanted);
     }
 
