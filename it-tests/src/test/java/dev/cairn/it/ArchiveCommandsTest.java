@@ -84,6 +84,7 @@ class ArchiveCommandsTest extends OnTwoMounts {
         assertThat(shell("ls; rm -r p")).isEqualTo("outside\np\n");
 
         tier.policy("deleted.keep = 0s");
+        tier.confirm();
         awaitDeleted(4);
         runAgent();
         awaitDeleted(0);

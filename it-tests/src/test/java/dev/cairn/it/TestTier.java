@@ -29,4 +29,8 @@ record TestTier(TierDirectory dir) {
     void agentRuns(boolean once) throws IOException, InterruptedException {
         new Agent(dir, Stores.open(dir.policy().bucket()), SETTINGS).run(once);
     }
+
+    void confirm() {
+        OnTwoMounts.cairn(dir.root(), "tier", "confirm", dir.name()).orFail();
+    }
 }

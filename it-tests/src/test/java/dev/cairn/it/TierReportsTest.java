@@ -122,6 +122,7 @@ class TierReportsTest extends OnTwoMounts {
         await().until(() -> run("undelete --list a").out().contains("f\n"));
         assertThat(run("tier run --once cold a").orFail().err()).contains("stay for history.keep");
         policy("cold", "history.keep = 0");
+        run("tier confirm cold a").orFail();
         shell("! cat /dev/zero >> disk/other");
         agentRuns();
         assertThat(shell("find disk/store -size 2M")).isEmpty();

@@ -207,6 +207,7 @@ class TierTest extends OnTwoMounts {
         everythingIsReadBack();
 
         tier.policy("deleted.keep = 0s");
+        tier.confirm();
         TestVolume.shell("rm -r '" + a.resolve("tree") + "'").orFail();
         Awaitility.await().until(() -> !deleted().isEmpty());
         Awaitility.await().untilAsserted(() -> {

@@ -89,6 +89,11 @@ class TierYesterdayTest {
 
             policy("history.keep = 0");
             copy();
+            assertThat(cairn("tier confirm cold --dry-run").orFail().out()).contains("lower history.keep", "4 earlier versions");
+            assertThat(cairn("tier status").orFail().out()).contains("history.keep falls from 30 d", "history { keep = 30 d");
+            cairn("tier extract ../store --list --at " + first).orFail();
+            cairn("tier confirm cold").orFail();
+            copy();
             assertThat(cairn("tier extract ../store --list --at " + first).err()).contains("has no state of");
             assertThat(sh("ls ../store/packs")).hasLineCount(1);
 
@@ -107,6 +112,77 @@ class TierYesterdayTest {
             cairn("tier restore cold . d --at " + first).orFail();
             copy();
             assertThat(sh("ls; cat d/*")).isEqualTo("d\none\n");
+        }
+    }
+
+    @Test
+    void the_history_and_the_settings_outlive_a_restore() throws Exception {
+        Instant first;
+        try (var _ = volume(1)) {
+            cairn("tier add cold ../store").orFail();
+            policy("copy.after = 0, history.keep = 10 years, copy.except = [\"*.tmp\"]");
+            cairn("quota set --user 1234 --size 1G").orFail();
+            cairn("quota set --project 7 --files 9").orFail();
+            cairn("snapshot schedule --monthly 3").orFail();
+            sh("echo good > f");
+            first = copy();
+            sh("echo spoilt > f");
+            copy();
+        }
+        try (var _ = volume(2)) {
+            cairn("tier add cold ../store").orFail();
+            cairn("tier restore cold --dry-run").orFail();
+            assertThat(sh("ls -A . ../store/volumes")).doesNotContain("f", "2");
+            assertThat(cairn("tier restore cold").orFail().out()).contains("tier settings cold", "history.keep = 10 years", "3 monthly");
+            assertThat(cairn("tier forget cold --volume 1").err()).contains("kept a longer history");
+            assertThat(cairn("tier settings cold").orFail().out()).contains("--size 1G", "--files 9");
+            cairn("tier settings cold --apply").orFail();
+            assertThat(cairn("tier settings cold").orFail().out()).contains("already");
+            assertThat(cairn("quota list").orFail().out()).contains("user 1234", "project 7");
+            assertThat(cairn("tier forget cold --volume 1 --dry-run").orFail().out()).contains("1 earlier version", "stay until");
+            assertThat(dir.resolve("store/volumes/1.gone")).doesNotExist();
+            cairn("tier forget cold --volume 1").orFail();
+            copy();
+            assertThat(cairn("tier versions cold f").orFail().out()).contains("on volume 1");
+            cairn("tier versions cold f --dry-run --replace --restore " + first).orFail();
+            cairn("tier versions cold f --to g --restore " + first).orFail();
+            assertThat(sh("cat f g")).isEqualTo("spoilt\ngood\n");
+        }
+    }
+
+    @Test
+    void a_walk_of_the_root_leaves_the_tier_and_a_new_one_keeps_its_times() throws Exception {
+        try (var _ = volume(1)) {
+            cairn("tier key new ../key").orFail();
+            cairn("tier key new ../next").orFail();
+            cairn("tier add cold ../store --key ../key").orFail();
+            policy("history.keep = 10 years");
+            cairn("tier remove cold --dry-run").orFail();
+            cairn("tier key change cold --dry-run --key ../next").orFail();
+            sh("touch .cairnx; chown -R 1234 .");
+            assertThat(cairn("find . -type f").orFail().out()).isEqualTo("./.cairnx\n");
+            sh("find . -mindepth 1 -delete");
+            copy();
+            sh("rm -r .cairn");
+            assertThat(cairn("tier add cold ../store --key ../key").orFail().out()).contains("history.keep falls from 3660 d", "--apply");
+        }
+    }
+
+    @Test
+    void a_copied_store_is_extracted_by_its_own_times_to_a_place_that_works() throws Exception {
+        try (var _ = volume(1)) {
+            cairn("tier add cold ../store").orFail();
+            policy("copy.after = 0");
+            sh("echo good > f");
+            var extract = "tier extract ../copied --written-times --at " + copy() + " --to ";
+            sh("echo spoilt > f");
+            copy();
+            sh("cd ..; cp -r store copied; mkdir -m 1777 tmp; install -d -o 1234 share");
+            cairn(extract + "../tmp/out").orFail();
+            var refusal = cairn(extract + "../share/out").err();
+            assertThat(refusal).doesNotContain("chown");
+            cairn(extract + refusal.replaceFirst("(?s).*--to ([^,]*),.*", "$1")).orFail();
+            assertThat(sh("cat ../tmp/out/f ../rescued-*/f")).isEqualTo("good\ngood\n");
         }
     }
 
@@ -236,6 +312,7 @@ class TierYesterdayTest {
         sh("for f in d/* large; do echo ransom > $f; done");
         cairn("snapshot delete before").orFail();
         policy("history.keep = 0, history.lock = none");
+        cairn("tier confirm cold").orFail();
         copy();
         try (var store = Stores.open(TierDirectory.of(mount, "cold").policy().bucket())) {
             var backdated = CatalogueInode.newBuilder().setIno(999_999).setSeq(999_999).setStoredMs(1).setMode(0100644)

@@ -20,7 +20,7 @@ public final class AgentStatus {
 
     /// A task has its trouble until it has worked again.
     public enum Task {
-        POLICY, COPYING, UPLOADING, RELEASING, FREEING, EXPIRY, STAGING, THAWING, COUNTING, READING, VERIFYING, HISTORY, LOCKING
+        POLICY, COPYING, UPLOADING, RELEASING, FREEING, EXPIRY, STAGING, THAWING, COUNTING, READING, VERIFYING, HISTORY, LOCKING, SETTINGS
     }
 
     public final AtomicLong copiedFiles = new AtomicLong(), copiedBytes = new AtomicLong(), releasedFiles = new AtomicLong(),

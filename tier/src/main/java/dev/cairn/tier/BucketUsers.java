@@ -7,9 +7,10 @@ import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
-import java.util.Arrays;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -97,12 +98,19 @@ public final class BucketUsers {
         registered = true;
     }
 
-    /// Records that another volume is gone. Without `force` it refuses what looks like a mistake.
+    /// Records that another volume is gone.
     public void forget(String volume, boolean force) throws IOException {
+        if (checkForget(volume, force)) {
+            put(volume + GONE, HEAD + own);
+        }
+    }
+
+    /// Without `force` it refuses what looks like a mistake. Returns false if the volume is forgotten already.
+    public boolean checkForget(String volume, boolean force) throws IOException {
         var others = others();
         if (!others.containsKey(volume)) {
             if (!volume.equals(own) && forgotten().contains(volume)) {
-                return;
+                return false;
             }
             throw new IOException("%s is not another volume in %s; the others are %s".formatted(volume, store, others.keySet()));
         }
@@ -116,17 +124,53 @@ public final class BucketUsers {
                         .formatted(volume, others.get(volume)));
             }
         }
-        put(volume + GONE, HEAD + own);
+        return true;
     }
 
-    private boolean isRestoredFrom(String volume, String origin) throws StoreException {
-        byte[] expected = bytes(HEAD + origin);
-        if (store.size(PREFIX + volume) != expected.length) {
-            return false;
+    public boolean isRestoredFrom(String volume, String origin) throws StoreException {
+        return originOf(volume).equals(Optional.of(origin));
+    }
+
+    private Optional<String> originOf(String volume) throws StoreException {
+        long size = store.size(PREFIX + volume);
+        if (size <= HEAD.length() || size > HEAD.length() + 17) {
+            return Optional.empty();
         }
-        var found = new byte[expected.length];
+        var found = new byte[(int) size];
         store.read(PREFIX + volume, 0, MemorySegment.ofArray(found));
-        return Arrays.equals(found, expected);
+        return Optional.of(new String(found, StandardCharsets.US_ASCII)).filter(line -> line.matches(HEAD + "[0-9a-f]+\n"))
+                .map(line -> line.substring(HEAD.length()).strip());
+    }
+
+    /// The volumes that this one descends from by restores, the oldest first.
+    public List<String> origins() throws StoreException {
+        var chain = new ArrayList<>(List.of(own));
+        for (var next = originOf(own); next.isPresent() && !chain.contains(next.get()); next = originOf(next.get())) {
+            chain.addFirst(next.get());
+        }
+        return chain.subList(0, chain.size() - 1);
+    }
+
+    /// When a volume that is gone may have stored objects, by the store's clock.
+    ///
+    /// @param from [Instant#MIN] unless it was restored from this volume
+    public record Tenure(String volume, Instant from, Instant until) {}
+
+    public List<Tenure> formerTenures() throws StoreException {
+        var tenures = new ArrayList<Tenure>();
+        for (var gone : markers(true).entrySet()) {
+            var from = Instant.MIN;
+            try {
+                from = isRestoredFrom(gone.getKey(), own) ? markers(false).getOrDefault(gone.getKey(), from) : from;
+            } catch (StoreException e) {
+                // An intruder may have overwritten the marker. The longest tenure keeps the most.
+                if (e.kind() == StoreException.Kind.UNREACHABLE) {
+                    throw e;
+                }
+            }
+            tenures.add(new Tenure(gone.getKey(), from, gone.getValue()));
+        }
+        return tenures;
     }
 
     private void put(String name, String line) throws IOException {

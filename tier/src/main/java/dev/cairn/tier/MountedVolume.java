@@ -52,6 +52,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
@@ -192,6 +193,19 @@ public final class MountedVolume implements Volume {
             from = totals.getLast().getId() + 1;
         }
         return found;
+    }
+
+    @Override
+    public List<TotalCounts> quotas() throws IOException {
+        // A page begins with the last row of the page before it.
+        var found = new LinkedHashSet<TotalCounts>();
+        var all = GetTotals.newBuilder().setLimited(true).setFirst(new Total(TotalCounts.Kind.USER, 0).message())
+                .setLast(new Total(TotalCounts.Kind.XATTR, -1, -1, -1).message());
+        walk(AdminRequest.newBuilder().setGetTotals(all), page -> page.getTotalsRead().getTotalsList(), total -> {
+            if (total.hasLimits()) found.add(total.toBuilder().clearCounts().build());
+            return true;
+        });
+        return List.copyOf(found);
     }
 
     /// Goes through all pages of a list. Returns whether the visitor ended the walk.

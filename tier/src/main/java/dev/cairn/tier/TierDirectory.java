@@ -1,5 +1,6 @@
 package dev.cairn.tier;
 
+import dev.cairn.block.AtomicFile;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.linux.TrustedPath;
@@ -22,6 +23,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -36,6 +38,7 @@ public record TierDirectory(Path path) {
     public static final String POLICY = "policy.conf";
     /// Has the other volumes in the bucket, as an agent saw them last. While there are any, nothing is deleted there.
     public static final String SHARED = "shared";
+    public static final String HISTORY = "history";
     public static final String RESTORING = "restoring";
     /// An empty file that tiers of older versions lack: see [PolicyValues]. Older agents would refuse a new setting in the policy.
     private static final String STRICT = "strict-policy";
@@ -78,7 +81,7 @@ public record TierDirectory(Path path) {
     /// Refuses a policy that somebody else could have written: it says where files go, and which credentials file may run a command.
     public Policy policy() throws IOException {
         try {
-            return Policy.parse(TrustedPath.requireBelow(home(), policyFile(), ConfigText::read), Files.exists(path.resolve(STRICT)));
+            return Policy.parse(TrustedPath.requireBelow(home(), policyFile(), ConfigText::read), isStrict());
         } catch (Policy.Invalid e) {
             throw new IOException(policyFile() + ": " + e.getMessage(), e);
         }
@@ -89,7 +92,11 @@ public record TierDirectory(Path path) {
         return home().getParent();
     }
 
-    private Path home() {
+    boolean isStrict() {
+        return Files.exists(path.resolve(STRICT));
+    }
+
+    Path home() {
         return path.getParent().getParent();
     }
 
@@ -169,15 +176,24 @@ public record TierDirectory(Path path) {
     /// Opens the volume for an agent or a command. The caller closes the context's volume, or ends.
     public TierContext open(ObjectStore store) throws IOException {
         // A verification may last for days, and must not delete by a policy that has changed since.
-        var history = new AtomicReference<>(policy().history());
-        return TierContext.of(MountedVolume.of(path), tier(), store, InstantSource.system(), new SecureRandom()).withHistory(() -> {
+        var volume = MountedVolume.of(path);
+        var keep = new KeepFile(volume.state(name()));
+        var history = new AtomicReference<>(KeepRules.history(keep.read(), policy()));
+        return TierContext.of(volume, tier(), store, InstantSource.system(), new SecureRandom()).withHistory(() -> {
             try {
-                history.set(policy().history());
+                history.set(KeepRules.history(keep.read(), policy()));
             } catch (IOException e) {
                 LoggerFactory.getLogger(TierDirectory.class).warn("{}; the previous policy stays in force", Reason.of(e));
             }
             return history.get();
         });
+    }
+
+    /// The time in force, which may still be longer than the policy's.
+    public long keepDeletedSeconds() throws IOException {
+        try (var volume = MountedVolume.of(path)) {
+            return KeepRules.follow(new KeepFile(volume.state(name())).read(), policy()).getDeleted().getInForceSec();
+        }
     }
 
     public List<String> sharedWith() throws IOException {
@@ -192,17 +208,35 @@ public record TierDirectory(Path path) {
         }
     }
 
+    /// Refuses while a file needs the tier, and changes nothing.
+    ///
+    /// @return the number of deleted files that this tier could still bring back
+    public long requireRemovable() throws IOException {
+        var tier = tier();
+        try (var volume = MountedVolume.of(path)) {
+            refuseIfFound(volume, volume.findFile(file -> file.offlineBlocks() > 0 && tier.copy(file) != null));
+            var deleted = new AtomicLong();
+            volume.deleted(0, 0, row -> {
+                if (tier.copy(TierFile.of(row)) != null) deleted.incrementAndGet();
+                return true;
+            });
+            return deleted.get();
+        }
+    }
+
+    private static void refuseIfFound(Volume volume, TierFile offline) throws IOException {
+        if (offline != null) throw new IOException(volume.path(offline.ino()) + " is offline and needs this tier: 'cairn stage -r DIR' brings it back");
+    }
+
     /// Takes a tier away that no file needs. What is in the bucket stays there.
     public void remove() throws IOException {
         var tier = tier();
         try (var volume = MountedVolume.of(path)) {
-            Volume.Visitor<TierFile> needsTier = file -> file.offlineBlocks() > 0 && tier.copy(file) != null;
-            var offline = volume.findFile(needsTier);
-            if (offline == null) offline = volume.findFile(file -> {
+            requireRemovable();
+            refuseIfFound(volume, volume.findFile(file -> {
                 if (file.offlineBlocks() == 0) volume.note(file.ino(), tier.forgotten(file));
-                return needsTier.visit(file);
-            });
-            if (offline != null) throw new IOException(volume.path(offline.ino()) + " is offline and needs this tier: 'cairn stage -r DIR' brings it back");
+                return file.offlineBlocks() > 0 && tier.copy(file) != null;
+            }));
             volume.having(Tier.KEPT + name(), ino -> {
                 var inode = volume.file(ino);
                 if (inode != null) volume.note(ino, tier.forgotten(inode));
@@ -223,10 +257,14 @@ public record TierDirectory(Path path) {
         Files.delete(path);
     }
 
-    /// A tree is rebuilt on an empty volume only, or where that has been begun: what somebody has there would be overwritten.
-    ///
     /// @param volume which one it is, and which state and part of it
     public void beginRestore(String volume) throws IOException {
+        requireRestorable(volume);
+        AtomicFile.store(restoring(), fresh -> Files.writeString(fresh, volume + "\n"));
+    }
+
+    /// A tree is rebuilt on an empty volume only, or where that has been begun: what somebody has there would be overwritten.
+    public void requireRestorable(String volume) throws IOException {
         var root = root();
         var begun = Files.exists(restoring()) ? Files.readString(restoring()).strip() : null;
         if (volume.equals(begun)) return;
@@ -235,7 +273,6 @@ public record TierDirectory(Path path) {
             if (other.isPresent() && begun != null) throw new IOException("volume " + begun + " has been half restored here: finish that restore, or make a new volume");
             if (other.isPresent()) throw new IOException(root + " is not empty, there is " + other.get() + ": restore to a new volume, or see 'cairn tier extract --help'");
         }
-        Files.writeString(restoring(), volume + "\n");
     }
 
     public void endRestore() throws IOException {

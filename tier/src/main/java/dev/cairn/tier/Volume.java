@@ -10,6 +10,7 @@ import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.TakeWaits;
+import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.WaitsTaken;
 import dev.cairn.proto.WalkInodesReply;
 import dev.cairn.proto.WriteNotes;
@@ -126,6 +127,9 @@ public interface Volume extends AutoCloseable {
     boolean having(String attribute, Visitor<Long> visitor) throws IOException;
 
     boolean isInSnapshot(String attribute) throws IOException;
+
+    /// The owners that have limits, without their counts.
+    List<TotalCounts> quotas() throws IOException;
 
     /// The schedule and the snapshots, the oldest first.
     SnapshotList snapshots() throws IOException;

@@ -6,6 +6,7 @@ import dev.cairn.tier.AgentStatus.Task;
 import dev.cairn.tier.Batches;
 import dev.cairn.tier.Core;
 import dev.cairn.tier.Policy;
+import dev.cairn.tier.SettingsBackup;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.agent.Schedule.Effect;
@@ -18,6 +19,7 @@ import dev.cairn.tier.copy.ObjectLocks;
 import dev.cairn.tier.reclaim.BucketSweep;
 import dev.cairn.tier.reclaim.Expiry;
 import dev.cairn.tier.reclaim.HistorySweep;
+import dev.cairn.tier.reclaim.KeepTimes;
 import dev.cairn.tier.reclaim.Releaser;
 import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
@@ -41,6 +43,8 @@ public final class Jobs implements Core.Worker<Event, Effect> {
     private final Consumer<Duration> pause;
     private final Copier copier;
     private final HistorySweep history;
+    private final KeepTimes keep;
+    private final SettingsBackup settings;
     private final Releaser releaser;
     private final CompletableFuture<Void> finished = new CompletableFuture<>();
     /// Null unless the agent runs once.
@@ -52,7 +56,9 @@ public final class Jobs implements Core.Worker<Event, Effect> {
     /// @param once a job that fails ends the agent
     /// @param pause waits, to keep a verification at its rate
     public Jobs(TierContext context, Supplier<Policy> policy, boolean once, Consumer<Duration> pause) throws IOException {
-        this.context = context.withHistory(() -> policy.get().history());
+        keep = new KeepTimes(context, policy);
+        this.context = context.withHistory(keep::history);
+        settings = new SettingsBackup(this.context);
         this.policy = policy;
         this.once = once;
         this.pause = pause;
@@ -107,6 +113,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                 case DAMAGE -> countDamage();
                 case VERIFY -> verify();
                 case HISTORY -> {
+                    keep.refresh();
                     history.runIfDue(once);
                     yield false;
                 }
@@ -166,7 +173,8 @@ public final class Jobs implements Core.Worker<Event, Effect> {
 
     private boolean upkeep() throws IOException {
         copier.queueDamaged();
-        new Expiry(context).round(policy.get().keepDeleted());
+        keep.refresh();
+        new Expiry(context).round(keep.deleted());
         var sweep = new BucketSweep(context);
         if (!sweep.isShared() && !once) {
             sweep.lookIfDue();
@@ -174,6 +182,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
         if (!once) {
             KeptInodes.catchUp(context, policy.get().copy());
         }
+        settings.save(policy.get(), keep.deleted());
         new ObjectLocks(context).catchUp();
         new ObjectLocks(context).renew();
         return false;

@@ -5,19 +5,26 @@ import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.TierReport;
+import dev.cairn.text.Ages;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.Batches;
+import dev.cairn.tier.KeepFile;
+import dev.cairn.tier.KeepRules;
 import dev.cairn.tier.MountedVolume;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.PolicyAdvice;
+import dev.cairn.tier.SettingsBackup;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.TierFile;
+import dev.cairn.tier.reclaim.ExpiryClock;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.HistoryPolicy;
 import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
+import java.time.Duration;
 import java.time.Instant;
+import java.util.TreeMap;
 import org.agrona.collections.LongHashSet;
 
 /// Finds out whether a tier has all that its policy wants, and which files cannot be read. It asks only the volume, so it needs neither
@@ -61,7 +68,7 @@ public final class TierHealth {
             report.setExcludedIncomplete(!policy.copy().wantsAll());
             dir.requireIndex(policy, tier);
             PolicyAdvice.of(dir, policy).forEach(warning -> report.addWarnings(dir.policyFile() + ": " + warning));
-            health.describeHistory(policy.history());
+            health.describeKeeping(policy);
             for (var other : dir.sharedWith()) report.addWarnings(sharedWith(dir.name(), other));
             Batches.unfinished(volume, volume.state(dir.name()), policy.copy().fingerprint(),
                     change -> health.count(change, policy.copy()));
@@ -75,14 +82,57 @@ public final class TierHealth {
         return tier;
     }
 
+    private void describeKeeping(Policy policy) throws IOException {
+        var state = volume.state(tier.name());
+        var keep = new KeepFile(state).read(policy, Instant.now().getEpochSecond());
+        describeHistory(KeepRules.history(keep, policy));
+        report.addAllWarnings(KeepRules.announcements(keep, tier.name()));
+        if (ExpiryClock.storeLag(state).isPositive()) {
+            report.addWarnings("the store's clock was " + Ages.text(ExpiryClock.storeLag(state))
+                    + " behind an agent's, and versions expire by the earlier one: correct the wrong clock");
+        }
+        var values = new TreeMap<String, String>();
+        policy.settings().forEach((name, setting) -> values.put(name, setting.text()));
+        KeepRules.periods(keep).forEach((name, period) -> values.put(name, KeepRules.text(period.getInForceSec())));
+        values.put("release.after", policy.release().after() == null ? "never" : Ages.text(policy.release().after()));
+        values.put("release.copies", Integer.toString(copiesWanted()));
+        values.keySet().removeIf(name -> !SettingsBackup.isPortable(name));
+        values.forEach((name, value) -> report.addInForceBuilder().setName(name).setValue(value));
+    }
+
+    /// As an agent that starts now counts them.
+    private int copiesWanted() throws IOException {
+        int copies = 1;
+        for (var other : TierDirectory.all(volume.root)) {
+            try {
+                copies = Math.max(copies, other.policy().release().copies());
+            } catch (IOException reportedByThatTier) {
+                copies = Math.max(copies, 2);
+            }
+        }
+        return copies;
+    }
+
     private void describeHistory(HistoryPolicy policy) throws IOException {
         var pass = HistorySweep.last(volume.state(tier.name()));
         report.setHistoryKeepSec(policy.keep().toSeconds()).setHistoryCountedSec(pass.getStartedSec()).setHistoryFromSec(pass.getFromSec())
                 .setHistoryLockedUntilSec(pass.getLockedUntilSec()).setHistoryVersions(pass.getVersions())
                 .setHistoryBytes(pass.getBytes()).setHistoryCatalogueBytes(pass.getCatalogueBytes());
-        if (policy.locks() && pass.getLockedUntilSec() < Instant.now().plus(policy.keep()).getEpochSecond()) {
+        if (policy.locks() && pass.getLockedUntilSec() < Instant.now().plus(policy.lockedKeep()).getEpochSecond()) {
             report.addProblems("the history is not locked for all of history.keep: 'cairn tier run " + tier.name()
                     + " DIR' locks it, or says why it cannot");
+        }
+        if (pass.getFromSec() > Instant.now().plus(Duration.ofDays(1)).getEpochSecond()) {
+            report.addProblems("the history begins in the future, because a clock is or was wrong: correct it, then 'cairn tier run "
+                    + tier.name() + " DIR' mends that");
+        }
+        var lastLock = Instant.ofEpochSecond(Math.max(pass.getLockedUntilSec(), pass.getFormerLocksUntilSec()));
+        if (!policy.locks() && lastLock.isAfter(Instant.now())) {
+            report.addWarnings("the policy no longer locks the history, and the last locks end at " + lastLock + ": see history.lock");
+        }
+        if (policy.locks() && pass.getStoreMovesTimes()) {
+            report.addWarnings("the server changes an object's time with its lock, as Ceph before version 18 does, so an intruder can "
+                    + "hide states from --at: upgrade the server, or compare a restore with one by --written-times");
         }
         if (!policy.keeps() && policy.lock() != HistoryPolicy.Lock.NONE) {
             report.addWarnings("history.lock locks nothing, because the tier keeps no history: set history.keep");

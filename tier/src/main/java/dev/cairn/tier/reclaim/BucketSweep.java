@@ -47,13 +47,19 @@ public record BucketSweep(TierContext context) {
         }
     }
 
-    /// Records that another volume is gone. If it was the last one, agents get the objects that only it needed to delete.
+    /// Records that another volume is gone. If it was the last one, the objects that only it needed expire after `history.keep`.
     public void forget(String volume, boolean force) throws IOException {
+        checkForget(volume, force);
+        users().forget(volume, force);
+        look(Instant.MAX);
+    }
+
+    /// As [BucketUsers#checkForget].
+    public boolean checkForget(String volume, boolean force) throws IOException {
         if (context.state().exists(TierDirectory.RESTORING)) {
             throw new IOException("the restore is not complete: run 'cairn tier restore " + context.tier().name() + " DIR' again first");
         }
-        users().forget(volume, force);
-        look(Instant.MAX);
+        return users().checkForget(volume, force);
     }
 
     /// Objects of batches with lower numbers are not this tier's to delete.

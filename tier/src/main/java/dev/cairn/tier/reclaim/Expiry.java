@@ -7,12 +7,13 @@ import dev.cairn.tier.TierFile;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Queue;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /// Gives the files that were deleted longer ago than the policy keeps them to batches. A batch first forgets such a file, which then
 /// cannot be undeleted, and only afterwards deletes its object. Doing it twice does no harm.
 public record Expiry(TierContext context) {
     public void round(Duration keep) throws IOException {
-        long before = context.nowSeconds() - keep.toSeconds();
+        long before = keep.isZero() ? context.nowSeconds() : expiredBefore(keep);
         var queue = context.batches().new Queue();
         context.volume().deleted(0, 0, row -> {
             var file = TierFile.of(row);
@@ -22,5 +23,16 @@ public record Expiry(TierContext context) {
             return row.getDeletedSec() <= before && (notes.isEmpty() || queue.add(line.build()));
         });
         queue.flush();
+    }
+
+    private long expiredBefore(Duration keep) throws IOException {
+        var clock = new ExpiryClock(context);
+        long before = clock.countedSeconds() - keep.toSeconds();
+        var isDue = new AtomicBoolean();
+        context.volume().deleted(0, 0, row -> {
+            isDue.set(row.getDeletedSec() <= before && context.tier().forgotten(TierFile.of(row)).getNotesCount() > 0);
+            return row.getDeletedSec() <= before && !isDue.get();
+        });
+        return isDue.get() ? clock.agreedSeconds() - keep.toSeconds() : Long.MIN_VALUE;
     }
 }

@@ -7,6 +7,7 @@ import dev.cairn.tier.AgentStatus;
 import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.TierState;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
@@ -22,6 +23,7 @@ import java.time.Instant;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
 import java.util.stream.Gatherers;
 import java.util.stream.Stream;
@@ -36,7 +38,7 @@ import org.h2.mvstore.MVStoreException;
 /// The second reading follows the questions of a [Deletion]. Without it, a copy that was stored and replaced during the pass would seem
 /// to be needed by nobody.
 public final class HistorySweep {
-    private static final String LAST = "history";
+    private static final String LAST = TierDirectory.HISTORY;
     private static final String REQUESTED = "history-changed";
     private static final Duration EVERY = Duration.ofDays(1);
     /// A requested pass waits so many times as long as the last one took.
@@ -101,7 +103,7 @@ public final class HistorySweep {
         if (!isDue(once)) {
             return;
         }
-        if (began < retryMillis) {
+        if (began < retryMillis && retryMillis - began <= EVERY.toMillis()) {
             throw failure;
         }
         context.state().create(LAST);
@@ -129,7 +131,8 @@ public final class HistorySweep {
         boolean rested = ageSeconds * 1000 >= REST_FACTOR * last.getTookMs() || (once && last.getTookMs() < SHORT_PASS_MILLIS);
         boolean requested = context.state().exists(REQUESTED) || context.status().trouble(AgentStatus.Task.LOCKING) != null;
         return last.getKeepSec() != policy.keep().toSeconds() || needsSeal(last, policy, context.clock().instant())
-                || ageSeconds >= Math.min(EVERY.toSeconds(), policy.periodSeconds()) || (rested && requested);
+                || ageSeconds >= Math.min(EVERY.toSeconds(), policy.periodSeconds()) || (rested && requested)
+                || (rested && last.getFromSec() > context.nowSeconds() + EVERY.toSeconds() && !policy.isBehind(context.clock().instant()));
     }
 
     private static boolean needsSeal(HistoryPass last, HistoryPolicy policy, Instant now) {
@@ -148,16 +151,20 @@ public final class HistorySweep {
         private final Instant now = context.clock().instant();
         private final HistoryPass last;
         private final HistoryPass.Builder pass = HistoryPass.newBuilder().setStartedSec(now.getEpochSecond())
-                .setKeepSec(policy.keep().toSeconds()).setLock(policy.lock().name());
+                .setKeepSec(policy.keep().toSeconds()).setLock(policy.lock().name()).setLockKeepSec(policy.lockedKeep().toSeconds());
         private CatalogueTree tree;
         /// By object, when the last state that has it ended.
         private MVMap<String, Long> needed;
         private long horizonMillis;
+        /// What has ended by then is expired. The horizon is later if an earlier pass has kept less.
+        private long expiredMillis;
         private boolean hasStaleLines;
         private IOException trouble;
 
         Pass() throws IOException {
             last = last(context.state());
+            pass.putAllForgottenSec(last.getForgottenSecMap())
+                    .setFormerLocksUntilSec(policy.locks() ? 0 : Math.max(last.getLockedUntilSec(), last.getFormerLocksUntilSec()));
         }
 
         void run() throws IOException {
@@ -169,12 +176,13 @@ public final class HistorySweep {
                     needed = tree.scratchMap("needed");
                     sweep();
                 }
-                if (hasStaleLines) {
+                if (hasStaleLines || tree.isMisdated()) {
                     catalogue.compactIfAllowed(Catalogue.SCRATCH);
                 } else {
                     catalogue.compactIfMany(Catalogue.SCRATCH);
                 }
             }
+            pass.setStoreMovesTimes(last.getStoreMovesTimes() || store.movesTimes());
             pass.setCatalogueBytes(catalogue.sizes().getSum()).setTookMs(context.clock().millis() - now.toEpochMilli());
             context.state().replace(LAST, Json.sparse(pass));
         }
@@ -183,7 +191,8 @@ public final class HistorySweep {
             // A damaged object stops the deleting, because its lines are unknown. The locks must not run out because of it.
             var objects = catalogue.readAll(tree, false, (_, _) -> {}, (_, why) -> trouble = new IOException(why.getMessage()
                     + "; nothing expires until 'cairn tier verify " + context.tier().name() + " DIR' has mended the catalogue", why));
-            horizonMillis = Math.max(tree.horizonMillis(), now.minus(policy.keep()).toEpochMilli());
+            long counted = new ExpiryClock(context).countedSeconds();
+            expireBy(counted);
             count();
             if (policy.locks()) {
                 lock(objects);
@@ -195,14 +204,20 @@ public final class HistorySweep {
                 new Seal(context.volume().id(), context.clock().millis(), pass.getLockedUntilSec()).write(store, policy.isCompliance());
             }
             var unused = findUnused();
-            if (!unused.isEmpty() || hasStaleLines || !policy.keeps()) {
+            if (!policy.keeps() || ((!unused.isEmpty() || hasStaleLines) && !policy.isBehind(now))) {
                 delete(unused);
             }
-            new Collector(context).delete(Seal.expired(store, context.volume().id(), now.getEpochSecond()));
+            new Collector(context).delete(Seal.expired(store, context.volume().id(), counted));
             pass.setFromSec(tree.fromMillis() == Timeline.NEVER ? 0 : Math.max(horizonMillis, tree.fromMillis()) / 1000);
         }
 
+        private void expireBy(long seconds) {
+            expiredMillis = policy.keeps() ? Math.min(now.toEpochMilli(), seconds * 1000) - policy.keep().toMillis() : now.toEpochMilli();
+            horizonMillis = Math.max(tree.horizonMillis(), expiredMillis);
+        }
+
         private void count() {
+            hasStaleLines = false;
             pass.clearVersions().clearBytes();
             for (var timeline : tree.timelines(horizonMillis)) {
                 var seen = new HashSet<TierCopy>();
@@ -235,11 +250,30 @@ public final class HistorySweep {
                 }
             }
             pass.setLockedUntilSec(policy.lockedUntil(now).getEpochSecond());
+            retain(dates);
+            if (needsSeal(last, policy, now) && trouble == null) {
+                rewriteCatalogue();
+            }
+            dates.clear();
             catalogue.list(object -> {
                 if (object.stored().toEpochMilli() >= sinceMillis && catalogueObjects.containsKey(object.key())) {
                     dates.put(object.key(), pass.getLockedUntilSec());
                 }
             });
+            retain(dates);
+        }
+
+        /// A restore goes by the times of the catalogue's objects, and some servers change an object's time with its lock. So new
+        /// objects get the new locks, and the old locks guard the earlier states. Objects that stay are renewed after all.
+        private void rewriteCatalogue() throws IOException {
+            try {
+                catalogue.compactIfAllowed(Catalogue.SCRATCH);
+            } catch (IOException e) {
+                trouble = e;
+            }
+        }
+
+        private void retain(MVMap<String, Long> dates) throws IOException {
             for (var keys : inGroups(dates)) {
                 for (var group : keys.stream().collect(Collectors.groupingBy(dates::get)).entrySet()) {
                     try {
@@ -254,25 +288,46 @@ public final class HistorySweep {
             }
         }
 
-        private MVMap<String, Boolean> findUnused() throws IOException {
+        /// By object, when the last volume that may have had it was forgotten.
+        private MVMap<String, Long> findUnused() throws IOException {
             long firstBatch = new BucketSweep(context).firstOwnBatch();
-            MVMap<String, Boolean> unnamed = tree.scratchMap("unnamed");
+            var forgottenMillis = forgottenMillis();
+            MVMap<String, Long> unnamed = tree.scratchMap("unnamed");
             pass.setMissingObjects(needed.values().stream().filter(end -> end != Timeline.NEVER).count());
             for (var prefix : List.of(ObjectKeys.PACKS, ObjectKeys.FILES)) {
                 store.list(prefix, object -> {
                     var end = needed.get(object.key());
-                    if (end == null && ObjectKeys.isKey(object.key()) && ObjectKeys.batch(object.key()) >= firstBatch) {
-                        unnamed.put(object.key(), true);
+                    if (end == null && ObjectKeys.isKey(object.key()) && ObjectKeys.batch(object.key()) >= firstBatch
+                            && forgottenMillis.applyAsLong(object) <= expiredMillis) {
+                        unnamed.put(object.key(), forgottenMillis.applyAsLong(object));
                     } else if (end != null && end != Timeline.NEVER) {
                         pass.setMissingObjects(Math.max(0, pass.getMissingObjects() - 1));
                     }
                 });
             }
-            MVMap<String, Boolean> unused = tree.scratchMap("unused");
+            MVMap<String, Long> unused = tree.scratchMap("unused");
             for (var keys : inGroups(unnamed)) {
-                new Collector(context).ask(keys, context.volume().tiers(), users()).candidates().forEach(key -> unused.put(key, true));
+                new Collector(context).ask(keys, context.volume().tiers(), users()).candidates()
+                        .forEach(key -> unused.put(key, unnamed.get(key)));
             }
             return unused;
+        }
+
+        /// All that a forgotten volume may have stored counts as replaced when it was forgotten. That needs none of its catalogue,
+        /// which may be damaged or forged.
+        private ToLongFunction<ObjectStore.StoredObject> forgottenMillis() throws IOException {
+            var tenures = policy.keeps() ? users().formerTenures() : List.<BucketUsers.Tenure>of();
+            long firstOwn = context.batches().firstNumber();
+            long seconds = Math.max(now.getEpochSecond(), policy.reachedSeconds());
+            pass.clearForgottenSec();
+            for (var tenure : tenures) {
+                long seen = Math.max(last.getForgottenSecOrDefault(tenure.volume(), seconds), tenure.until().getEpochSecond());
+                pass.putForgottenSec(tenure.volume(), Math.min(seconds, seen));
+            }
+            return object -> tenures.stream()
+                    .filter(tenure -> (tenure.from().equals(Instant.MIN) && ObjectKeys.batch(object.key()) < firstOwn)
+                            || (!object.stored().isBefore(tenure.from()) && !object.stored().isAfter(tenure.until())))
+                    .mapToLong(tenure -> pass.getForgottenSecOrThrow(tenure.volume()) * 1000).max().orElse(Long.MIN_VALUE);
         }
 
         private BucketUsers users() throws IOException {
@@ -280,16 +335,20 @@ public final class HistorySweep {
         }
 
         /// A restore registers its volume and then reads the horizon. So it either sees the new horizon, or stops the deleting.
-        private void delete(MVMap<String, Boolean> unused) throws IOException {
+        private void delete(MVMap<String, Long> unused) throws IOException {
+            if (policy.keeps()) {
+                expireBy(new ExpiryClock(context).agreedSeconds());
+            }
             catalogue.readAll(tree, false, (_, _) -> {}, Catalogue.Unreadable.FAIL);
             count();
-            if (!policy.equals(context.history().get())) {
+            if (!policy.keep().equals(context.history().get().keep())) {
                 return;
             }
             added(context, catalogue.writeHorizon(horizonMillis), List.of());
             if (users().others().isEmpty()) {
                 for (var keys : inGroups(unused)) {
-                    if (!new Collector(context).delete(keys.stream().filter(key -> !needed.containsKey(key)).toList())) {
+                    var expired = keys.stream().filter(key -> !needed.containsKey(key) && unused.get(key) <= expiredMillis).toList();
+                    if (!new Collector(context).delete(expired)) {
                         throw new IOException(store + " does not answer, so expired copies stay for now");
                     }
                 }

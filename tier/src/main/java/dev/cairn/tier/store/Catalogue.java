@@ -24,6 +24,7 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.LongSummaryStatistics;
+import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.UUID;
@@ -43,7 +44,7 @@ import org.h2.mvstore.MVMap;
 /// `receipts/VOLUME/NAME`, which is stored after it and deleted before it. Other buckets have none, because older agents would leave them.
 public final class Catalogue {
     /// Where agents put a catalogue together.
-    public static final Path SCRATCH = Path.of("/var/tmp");
+    public static final Path SCRATCH = Path.of(Optional.ofNullable(System.getenv("CAIRN_SCRATCH")).filter(dir -> !dir.isEmpty()).orElse("/var/tmp"));
     static final String PREFIX = "catalogue/";
     static final String RECEIPTS = "receipts/";
     private static final Pattern KEY = Pattern.compile(".*/([0-9a-f]{16})-[0-9a-f-]{36}");
@@ -83,7 +84,11 @@ public final class Catalogue {
     }
 
     private CatalogueHead.Builder head() {
-        return CatalogueHead.newBuilder().setFormat(FORMAT).setWrittenMs(history.get().keeps() ? clock.millis() : 0);
+        var policy = history.get();
+        // A clock that has fallen back for years would make the versions that these lines replace look expired.
+        long reached = policy.reachedSeconds() * 1000;
+        return CatalogueHead.newBuilder().setFormat(FORMAT).setWrittenMs(policy.keeps() ? clock.millis() : 0)
+                .setNotBeforeMs(clock.millis() < reached - Duration.ofDays(2).toMillis() ? reached : 0);
     }
 
     private String write(CatalogueHead.Builder head, List<CatalogueInode> inodes) throws IOException {
@@ -135,7 +140,7 @@ public final class Catalogue {
     }
 
     /// Adds no line to the tree before the whole object has matched gzip's sum.
-    private CatalogueHead read(String key, long size, Instant stored, CatalogueTree tree) throws IOException {
+    private CatalogueHead read(String key, long size, ObjectTimes times, CatalogueTree tree) throws IOException {
         if (size > Runtime.getRuntime().maxMemory() / 2) throw new Unsupported(store + "/" + key + " is too large for a catalogue");
         var bytes = new byte[Math.toIntExact(size)];
         store.read(key, 0, MemorySegment.ofArray(bytes));
@@ -154,7 +159,7 @@ public final class Catalogue {
             var name = KEY.matcher(key);
             if (!inodes.isEmpty() && name.matches() && HexFormat.fromHexDigitsToLong(name.group(1)) != newestSeq(inodes))
                 throw new IOException("it has the lines of another object: somebody has swapped it");
-            tree.add(head, inodes, stored);
+            tree.add(head, inodes, times.of(key, head));
             return head;
         } catch (Unsupported e) {
             throw e;
@@ -187,12 +192,14 @@ public final class Catalogue {
             throws IOException {
         MVMap<String, Long> newestFirst = tree.scratchMap("newest-first");
         MVMap<String, Long> sizes = tree.scratchMap("sizes");
+        var times = new ObjectTimes(tree.scratchMap("times"), clock);
         MVMap<String, Boolean> read = tree.scratchMap("read");
         MVMap<String, Boolean> settled = tree.scratchMap("settled");
         // The receipt of a young object may be on its way, and would be left without the object.
         var old = store.isEncrypted() ? clock.instant().minus(GONE_REMEMBERED) : Instant.MAX;
         store.list(prefix, object -> {
             sizes.put(object.key(), object.size());
+            times.add(object.key(), object.stored());
             newestFirst.put(HexFormat.of().toHexDigits(~object.stored().toEpochMilli()) + object.key(), object.stored().toEpochMilli());
             settled.put(object.key(), object.stored().isBefore(old));
         });
@@ -210,15 +217,16 @@ public final class Catalogue {
             var stored = Instant.ofEpochMilli(newestFirst.get(entry));
             if (stored.toEpochMilli() < covered) break;
             if (read.put(key, true) != null) continue;
+            tree.requireRoom();
             progress.accept(done++, sizes.size());
             try {
                 try {
-                    var head = read(key, sizes.get(key), stored, tree);
-                    if (skipsCovered) covered = Math.max(covered, head.getCoversBeforeMs());
+                    var head = read(key, sizes.get(key), times, tree);
+                    if (skipsCovered && head.getCoversBeforeMs() < stored.toEpochMilli()) covered = Math.max(covered, head.getCoversBeforeMs());
                 } catch (StoreException e) {
                     if (!thaws || e.kind() != StoreException.Kind.COLD) throw e;
                     thaw(CatalogueTree.keys(sizes));
-                    read(key, sizes.get(key), stored, tree);
+                    read(key, sizes.get(key), times, tree);
                 }
             } catch (IOException e) {
                 if (e instanceof StoreException trouble && (trouble.mayWorkLater() || trouble.kind() == StoreException.Kind.COLD)) throw e;
@@ -323,6 +331,8 @@ public final class Catalogue {
     ///
     /// @param scratch a directory with room for all of it
     public void compact(Path scratch) throws IOException {
+        // This clock would take all recent lines for misdated, and store that for good.
+        if (history.get().isBehind(clock.instant())) return;
         // The store's clock may be behind, and an object may be on its way while the others are listed.
         long covered = clock.millis() - 4 * CatalogueTree.CLOCK_SKEW_MILLIS;
         try (var tree = CatalogueTree.ofVersions(scratch)) {

@@ -3,6 +3,7 @@ package dev.cairn.tier.store;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.proto.CatalogueHead;
 import dev.cairn.proto.CatalogueInode;
+import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -21,6 +22,7 @@ import org.h2.mvstore.MVStore;
 public final class CatalogueTree implements AutoCloseable {
     public static final long ROOT = 1;
     private static final int CACHE_MIB = 64;
+    private static final long LEFT_FREE_BYTES_MAX = 2L << 30;
     /// S3 refuses a client whose clock differs by more.
     public static final long CLOCK_SKEW_MILLIS = 15 * 60_000;
 
@@ -33,6 +35,8 @@ public final class CatalogueTree implements AutoCloseable {
     /// Every line, by inode; null unless the versions were asked for.
     private final MVMap<String, byte[]> lines;
     private final long atMillis;
+    private final Path scratch;
+    private boolean misdated, byWrittenTimes;
     private long horizonMillis, firstMillis = Timeline.NEVER, lateObjects;
 
     /// The present state.
@@ -52,6 +56,8 @@ public final class CatalogueTree implements AutoCloseable {
 
     private CatalogueTree(Path scratch, long atMillis, boolean hasVersions) throws IOException {
         this.atMillis = atMillis;
+        this.scratch = scratch;
+        if (!Files.isDirectory(scratch)) throw new IOException("there is no scratch directory " + scratch + ": make it, or set CAIRN_SCRATCH to another");
         var file = Files.createTempFile(scratch, "catalogue", ".tree");
         tree = new MVStore.Builder().fileName(file.toString()).cacheSize(CACHE_MIB).open();
         // It stays open. Without a name it does not outlive a killed process.
@@ -76,10 +82,13 @@ public final class CatalogueTree implements AutoCloseable {
     /// Fills this tree for a restore, and closes it if that fails.
     public CatalogueTree load(Catalogue catalogue, BiConsumer<Integer, Integer> progress, Catalogue.Unreadable unreadable) throws IOException {
         try {
-            catalogue.readAll(this, true, true, progress, unreadable);
-            if (atMillis < fromMillis())
+            catalogue.readAll(this, true, !byWrittenTimes, progress, unreadable);
+            // Without the store's times nothing shows whether an intruder has stored that horizon.
+            if (byWrittenTimes && atMillis >= firstMillis && atMillis < horizonMillis)
+                unreadable.found("", new IOException("the catalogue says that the states before " + Instant.ofEpochMilli(horizonMillis) + " have expired"));
+            else if (atMillis < fromMillis())
                 throw new IOException("the tier has no state of %s%s".formatted(Instant.ofEpochMilli(atMillis), firstMillis == Timeline.NEVER ? ": its catalogue is empty"
-                        : ": choose a time from " + Instant.ofEpochMilli(fromMillis()) + " on, where the history of this volume begins"));
+                        : ": choose a time from " + Instant.ofEpochMilli(fromMillis()) + " on, where the history of this volume begins, or an earlier volume with --volume"));
             nameAll();
             return this;
         } catch (IOException | RuntimeException e) {
@@ -99,13 +108,38 @@ public final class CatalogueTree implements AutoCloseable {
     }
 
     /// Takes the lines of one object.
-    void add(CatalogueHead head, List<CatalogueInode> some, Instant stored) {
-        long millis = stored.toEpochMilli();
-        // A file server whose clock is years behind would make all history expire at once.
-        if (millis < head.getWrittenMs() - CLOCK_SKEW_MILLIS) millis = head.getWrittenMs();
+    void add(CatalogueHead head, List<CatalogueInode> some, ObjectTimes.Dated dated) {
+        long millis = byWrittenTimes && head.getWrittenMs() != 0 ? head.getWrittenMs() : dated.millis();
         if (head.getWrittenMs() <= atMillis && millis - CLOCK_SKEW_MILLIS > atMillis && !some.isEmpty()) lateObjects++;
-        horizonMillis = Math.max(horizonMillis, head.getWrittenMs() == 0 ? millis : head.getHistoryFromMs());
-        for (var line : some) add(line.getStoredMs() != 0 ? line : line.toBuilder().setStoredMs(millis).build());
+        // No object can end states that came after it.
+        boolean endsAll = head.getWrittenMs() == 0 || head.getHistoryFromMs() > millis + CLOCK_SKEW_MILLIS;
+        horizonMillis = Math.max(horizonMillis, endsAll ? millis : head.getHistoryFromMs());
+        misdated |= dated.corrected();
+        for (var line : some) {
+            boolean hasDate = line.getStoredMs() != 0 && line.getStoredMs() <= dated.futureMillis();
+            // Misdated lines keep their order, with a millisecond for each second.
+            long earlier = line.getStoredMs() == 0 ? 0 : Math.max(0, head.getWrittenMs() - line.getStoredMs()) / 1000;
+            add(hasDate ? line : line.toBuilder().setStoredMs(millis - earlier).build());
+        }
+    }
+
+    /// Whether an object has a date in the future. Only a compaction keeps that date from becoming believable.
+    public boolean isMisdated() {
+        return misdated;
+    }
+
+    /// Has the tree date lines by their writers' clocks, for a store that has lost its own times.
+    CatalogueTree byWrittenTimes(boolean on) {
+        byWrittenTimes = on;
+        return this;
+    }
+
+    /// A node's journal may be on the same file system, and must not find it full.
+    void requireRoom() throws IOException {
+        long free = scratch.toFile().getUsableSpace();
+        if (free < Math.min(LEFT_FREE_BYTES_MAX, scratch.toFile().getTotalSpace() / 10))
+            throw new IOException("%s has only %s free, too little for the catalogue: make room, or set CAIRN_SCRATCH to a directory on another disk"
+                    .formatted(scratch, Bytes.human(free)));
     }
 
     private void add(CatalogueInode line) {

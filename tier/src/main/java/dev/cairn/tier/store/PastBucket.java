@@ -27,11 +27,14 @@ final class PastBucket implements StreamingStore {
     private final Map<String, Long> catalogueMillis = new TreeMap<>();
     private final Map<String, Optional<Version>> chosen = Collections.synchronizedMap(new RecentMap<>(10_000));
     private final String keyId;
+    private final boolean byWrittenTimes;
     private final long sealedMillis;
     private final long keyringMillis;
 
     /// @param keyId of the operator's key; empty without one
-    PastBucket(S3Store store, long atMillis, String keyId) throws StoreException {
+    /// @param byWrittenTimes the server's times are not to be believed, so a sealed catalogue shows the first version of each key
+    PastBucket(S3Store store, long atMillis, String keyId, boolean byWrittenTimes) throws StoreException {
+        this.byWrittenTimes = byWrittenTimes;
         this.store = store;
         this.atMillis = atMillis;
         this.keyId = keyId;
@@ -78,6 +81,9 @@ final class PastBucket implements StreamingStore {
         var current = Optional.of(versions.getFirst()).filter(Version::current);
         var names = key.split("/", -1);
         var volume = names.length < 2 ? "" : names[1];
+        if (byWrittenTimes && (seals.containsKey(volume) || (!seals.isEmpty() && isOwnKeyring(key)))) {
+            return Optional.of(versions.getLast());
+        }
         return switch (names[0] + "/") {
             case ObjectKeys.FILES, ObjectKeys.PACKS -> newest(versions, sealedMillis);
             case Catalogue.PREFIX, Catalogue.RECEIPTS -> seals.containsKey(volume) ? newest(versions, catalogueMillis.get(volume))
@@ -88,10 +94,12 @@ final class PastBucket implements StreamingStore {
         };
     }
 
-    /// Contents are checked by their sums, so a later version may stand in: it may be one that was put back.
-    private static Optional<Version> newest(List<Version> versions, long byMillis) {
+    /// Contents are checked by their sums, so a later version may stand in: it may be one that was put back. Under a seal the
+    /// original is still there, and some servers have given it the time of its last lock.
+    private Optional<Version> newest(List<Version> versions, long byMillis) {
         return versions.stream().filter(version -> version.stored().toEpochMilli() <= byMillis).findFirst()
-                .or(() -> Optional.of(versions.getFirst()).filter(version -> !KeyKinds.stem(version.key()).isEmpty()));
+                .or(() -> Optional.of(seals.isEmpty() ? versions.getFirst() : versions.getLast())
+                        .filter(version -> !KeyKinds.stem(version.key()).isEmpty()));
     }
 
     private Optional<Version> find(String key) throws StoreException {

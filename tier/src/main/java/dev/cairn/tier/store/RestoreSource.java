@@ -19,10 +19,12 @@ public final class RestoreSource implements AutoCloseable {
     private final PastBucket past;
     private final ObjectStore store;
     private final long atMillis;
+    private final boolean byWrittenTimes;
     private final Consumer<String> warnings;
 
     /// @param atMillis [Timeline#NEVER] for the latest state
-    public RestoreSource(Bucket bucket, long atMillis, Consumer<String> warnings) throws StoreException {
+    public RestoreSource(Bucket bucket, long atMillis, boolean byWrittenTimes, Consumer<String> warnings) throws StoreException {
+        this.byWrittenTimes = byWrittenTimes;
         this.atMillis = atMillis;
         this.warnings = warnings;
         present = Stores.bare(bucket);
@@ -38,7 +40,7 @@ public final class RestoreSource implements AutoCloseable {
     private PastBucket pastOf(S3Store s3, Bucket bucket) throws StoreException {
         var keyId = bucket.key().isEmpty() ? "" : KeyFile.read(Path.of(bucket.key())).id();
         try {
-            return s3.mayHaveObjectLock() ? new PastBucket(s3, atMillis, keyId) : null;
+            return s3.mayHaveObjectLock() ? new PastBucket(s3, atMillis, keyId, byWrittenTimes) : null;
         } catch (StoreException e) {
             // Servers answer these questions in odd ways, and the latest state needs no versions.
             if (atMillis != Timeline.NEVER && !S3Failures.isUnsupported(e)) {
@@ -67,10 +69,11 @@ public final class RestoreSource implements AutoCloseable {
             unreadable.found(volume, new IOException("the locks of that state ended at " + Instant.ofEpochSecond(seal.untilSeconds())
                     + ", so a part of its catalogue may have been deleted"));
         }
-        var tree = CatalogueTree.at(scratch, atMillis).load(new Catalogue(store, volume), progress, unreadable);
+        var tree = CatalogueTree.at(scratch, atMillis).byWrittenTimes(byWrittenTimes)
+                .load(new Catalogue(store, volume), progress, unreadable);
         if (tree.lateObjects() > 0) {
             warnings.accept(tree.lateObjects() + " objects of the catalogue were written before that time, but the store dates them later, "
-                    + "so they are left out: if the store is a copy, copy it again with its times");
+                    + "so they are left out: if the store is a copy, or has changed its times, add --written-times");
         }
         return tree;
     }

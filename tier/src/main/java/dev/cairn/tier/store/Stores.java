@@ -85,7 +85,7 @@ public final class Stores {
 
     /// After an attack the bucket may look new, or seem to have another key.
     private static boolean opensOnlyThePast(Bucket bucket, StreamingStore present, KeyFile key) throws IOException {
-        try (var source = new RestoreSource(bucket, 0, _ -> {})) {
+        try (var source = new RestoreSource(bucket, 0, false, _ -> {})) {
             return source.isSealed() && opens(() -> source.store().isEncrypted() == (key != null)) && !opens(() -> {
                 if (key == null) {
                     new Keyrings(present).requireNone();
@@ -103,6 +103,16 @@ public final class Stores {
                 throw e;
             }
             return false;
+        }
+    }
+
+    /// Checks both keys, and changes nothing. After an interrupted change the new key may open the bucket already.
+    public static void requireKeyChange(Bucket bucket, Path newKey) throws IOException {
+        var next = keyOutside(bucket, newKey);
+        try (var store = bare(bucket)) {
+            if (!opens(() -> new Keyrings(store).open(next, null) != null)) {
+                new Keyrings(store).open(KeyFile.read(Path.of(bucket.key())), null);
+            }
         }
     }
 

@@ -47,7 +47,7 @@ final class History implements ModelVolume.Judge {
     /// A rule can be taken out: the code that applies it then always gets the answer that lets it go on.
     enum Rule {
         NONE(1, ""),
-        BATCH_IS_OPEN(67, "was deleted"),
+        BATCH_IS_OPEN(900, "was deleted"),
         FILE_NEEDS(5, "a file needs it"),
         SNAPSHOT_NEEDS(1, "a snapshot needs it"),
         CATALOGUE_NEEDS(53, "the catalogue needs it"),
@@ -134,6 +134,8 @@ final class History implements ModelVolume.Judge {
     /// From seed 500 on, every agent that stands still with a new object loses its batch, nobody else can copy its files, and long
     /// pauses are frequent. Otherwise hundreds of histories pass before such an agent wakes up after its object has been deleted.
     private final boolean losesBatches;
+    /// From seed 900 on, such an agent keeps its batch instead, and stands until the weekly sweep is due.
+    private final boolean meetsSweeps;
     /// Two of three tiers keep their earlier states, and half of those lock them.
     private final String kept;
     private Policy policy;
@@ -142,7 +144,8 @@ final class History implements ModelVolume.Judge {
     History(long seed, Rule takenOut) {
         random = new SplittableRandom(seed);
         this.takenOut = takenOut;
-        losesBatches = seed >= 500;
+        meetsSweeps = seed >= 900;
+        losesBatches = seed >= 500 && !meetsSweeps;
         kept = takenOut == Rule.HISTORY_NEEDS ? "history.keep = 1 second" : takenOut != Rule.NONE || seed % 3 == 0 ? ""
                 : "history { keep = %s, lock = %s }".formatted(seed % 2 == 0 ? "15 minutes" : "3 days",
                         seed % 3 == 1 ? "none" : "compliance");
@@ -326,7 +329,9 @@ final class History implements ModelVolume.Judge {
     /// The worst moment to stand still lies between storing an object and noting it. Others may take the batch over, and fail too.
     private void standStill(Agent agent, String object) {
         turns.current.standsUntilTurn = turns.count + random.nextInt(1200);
-        if (losesBatches || random.nextBoolean()) {
+        if (meetsSweeps) {
+            millis += Duration.ofDays(8).toMillis();
+        } else if (losesBatches || random.nextBoolean()) {
             volume.state(agent.tier.name()).unlock(agent, true);
             stores.get(agent.tier).refused = losesBatches || random.nextBoolean() ? object.substring(0, 6) : "nothing";
         }
@@ -355,7 +360,7 @@ final class History implements ModelVolume.Judge {
                 var result = withoutRule(method.getName(), args);
                 result = result != null ? result : method.invoke(real, args);
                 if (faults && method.getName().equals("put") && ObjectKeys.isKey((String) args[0])
-                        && random.nextInt(losesBatches ? 3 : 8) == 0) {
+                        && random.nextInt(losesBatches || meetsSweeps ? 3 : 8) == 0) {
                     standStill((Agent) turns.current.owner, (String) args[0]);
                 }
                 return result instanceof TierState state ? exposed(TierState.class, state) : result;
@@ -440,7 +445,7 @@ final class History implements ModelVolume.Judge {
     }
 
     private void requireNoExpiredLines(ModelStore store) throws IOException {
-        try (var tree = CatalogueTree.ofVersions(Catalogue.SCRATCH).load(new Catalogue(store, "1"), (_, _) -> {},
+        try (var tree = CatalogueTree.ofVersions(Catalogue.SCRATCH).load(store.reader(), (_, _) -> {},
                 Catalogue.Unreadable.FAIL)) {
             long bound = millis - policy.history().keep().multipliedBy(2).plusDays(1).toMillis();
             assertThat(tree.timelines(bound)).as("lines that have expired").allMatch(timeline -> timeline.expiredMillis() > bound);

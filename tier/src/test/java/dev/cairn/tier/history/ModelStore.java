@@ -3,6 +3,8 @@ package dev.cairn.tier.history;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.text.Json;
 import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.HistoryPolicy;
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.StoreException.Kind;
@@ -50,6 +52,10 @@ final class ModelStore implements ObjectStore {
 
     ModelStore(InstantSource clock) {
         this.clock = clock;
+    }
+
+    Catalogue reader() {
+        return new Catalogue(this, "1", clock, () -> HistoryPolicy.NONE);
     }
 
     boolean isSound(TierCopy copy) {

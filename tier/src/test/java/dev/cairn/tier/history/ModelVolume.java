@@ -16,6 +16,7 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.TakeWaits;
+import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.WaitsTaken;
 import dev.cairn.proto.WalkInodesReply;
 import dev.cairn.proto.WriteNotes;
@@ -373,6 +374,11 @@ final class ModelVolume implements Volume {
     @Override
     public boolean isInSnapshot(String attribute) {
         return snapshots.values().stream().flatMap(then -> then.live().stream()).anyMatch(file -> file.notes.containsKey(attribute));
+    }
+
+    @Override
+    public List<TotalCounts> quotas() {
+        return List.of();
     }
 
     @Override

@@ -54,7 +54,7 @@ final class PastStates {
 
     /// Reads the state as a restore does.
     void requireRestorable(ModelStore store, long millis) throws IOException {
-        try (var tree = CatalogueTree.at(Catalogue.SCRATCH, millis).load(new Catalogue(store, "1"), (_, _) -> {},
+        try (var tree = CatalogueTree.at(Catalogue.SCRATCH, millis).load(store.reader(), (_, _) -> {},
                 Catalogue.Unreadable.FAIL)) {
             for (var inode : inodes.entrySet()) {
                 var state = inode.getValue().floorEntry(millis);

@@ -24,12 +24,17 @@ final class CatalogueOptions {
     String volume;
 
     @Option(names = "--scratch", paramLabel = "DIR",
-            description = "A directory for the catalogue while this runs; it needs a few hundred bytes per file. Default: /var/tmp.")
-    Path scratch = Path.of("/var/tmp");
+            description = "A directory for the catalogue while this runs; it needs a few hundred bytes per file. "
+                    + "Default: CAIRN_SCRATCH, or /var/tmp.")
+    Path scratch = Catalogue.SCRATCH;
 
     @Option(names = "--at", paramLabel = "TIME",
             description = "Give each file as the tier had it then, such as " + Times.EXAMPLES + ". Default: the latest state.")
     String at;
+
+    @Option(names = "--written-times", description = "Have --at go by the agents' clocks, for a store that was copied or has changed "
+            + "the times of its objects. An intruder can forge these times.")
+    boolean writtenTimes;
 
     /// Throws IllegalArgumentException.
     long atMillis() {
@@ -38,7 +43,7 @@ final class CatalogueOptions {
 
     /// An operator who meets a locked history may not know of `--at`.
     RestoreSource open(Bucket bucket, long atMillis, Consumer<String> warnings) throws IOException {
-        var source = new RestoreSource(bucket, atMillis, warnings);
+        var source = new RestoreSource(bucket, atMillis, writtenTimes, warnings);
         if (at == null && source.isSealed()) {
             warnings.accept("this is the latest state of a locked history: after an attack, add --at with a time before it");
         }
@@ -59,7 +64,8 @@ final class CatalogueOptions {
             volumes.keySet().retainAll(living);
         }
         if (volumes.isEmpty()) {
-            throw new CommandFailure(store + " has no catalogue of another volume, so there is nothing to restore");
+            throw new CommandFailure(store + " has no catalogue of another volume, so there is nothing to restore"
+                    + (at == null || writtenTimes ? "" : "; if the store has changed the times of its objects, add --written-times"));
         }
         if (volume == null && volumes.size() == 1) {
             return volumes.firstKey();

@@ -8,6 +8,10 @@ import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.KeepFile;
+import dev.cairn.tier.KeepRules;
+import dev.cairn.tier.MountedVolume;
+import dev.cairn.tier.SettingsBackup;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.store.Bucket;
@@ -17,6 +21,7 @@ import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -69,12 +74,17 @@ final class TierAddCommand extends VolumeCommand.Mounted {
             print("works      %s", String.join(", ", found.works()));
             found.warnings().forEach(warning -> print("warning    %s", warning));
         });
+        boolean wasHere;
         try (var store = Stores.openForListing(bucket)) {
+            wasHere = !SettingsBackup.list(store, Long.toHexString(volume.getFsid())).isEmpty();
             new BucketUsers(store, Long.toHexString(volume.getFsid())).others().forEach((other, last) -> print(
                     "warning    volume %s uses this prefix (last write %s): unless you want to restore it, choose another prefix",
                     other, last));
         }
         tier.make(bucket);
+        if (wasHere) {
+            resume(tier, bucket);
+        }
         if (!bucket.key().isEmpty()) {
             TierKeyCommand.explain(this, KeyFile.read(Path.of(bucket.key())));
         }
@@ -88,6 +98,22 @@ final class TierAddCommand extends VolumeCommand.Mounted {
         if (!bucket.isDirectory() && environment().variables().keySet().stream().anyMatch(key -> key.startsWith("AWS_"))) {
             print("warning    the agent does not see this shell's AWS_ variables: put them into /etc/cairn/%s.tier, with mode 600, "
                     + "and run 'systemctl restart %s'", name, unit.get().agent(name));
+        }
+    }
+
+    /// The volume has had a tier in this store, whose times stay in force: the new policy's are announced like any shorter ones.
+    private void resume(TierDirectory tier, Bucket bucket) throws IOException {
+        try (var store = Stores.open(bucket); var volume = MountedVolume.of(tier.path())) {
+            // With the time, the printed command still works when an agent has saved the new policy.
+            var saved = TierSettingsCommand.offer(this, tier, store, volume.id(), System.currentTimeMillis());
+            if (saved.isPresent()) {
+                var policy = tier.policy();
+                var state = new KeepFile(volume.state(name)).update(stored -> KeepRules.follow(
+                        KeepRules.observe(stored, Instant.now().getEpochSecond()).toBuilder()
+                                .setHistory(KeepRules.period(saved.get().getHistoryKeepSec()))
+                                .setDeleted(KeepRules.period(saved.get().getDeletedKeepSec())).build(), policy), true);
+                KeepRules.announcements(state, name).forEach(warning -> advise("warning    %s", warning));
+            }
         }
     }
 

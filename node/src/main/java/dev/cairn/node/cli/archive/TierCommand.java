@@ -17,7 +17,7 @@ import picocli.CommandLine.Parameters;
         synopsisSubcommandLabel = "ACTION",
         subcommands = {TierAddCommand.class, TierStatusCommand.class, TierRunCommand.class, TierRemoveCommand.class, TierRestoreCommand.class,
             TierVerifyCommand.class, TierForgetCommand.class, TierKeyCommand.class, TierExtractCommand.class,
-                TierVersionsCommand.class})
+                TierVersionsCommand.class, TierConfirmCommand.class, TierSettingsCommand.class})
 final class TierCommand extends Cairn.Group {
     abstract static class OfOneTier extends VolumeCommand.Mounted {
         @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name.")

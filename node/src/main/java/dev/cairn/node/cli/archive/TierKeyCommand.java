@@ -1,13 +1,17 @@
 package dev.cairn.node.cli.archive;
 
+import com.typesafe.config.ConfigUtil;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.tier.PolicyKey;
+import dev.cairn.node.cli.DryRun;
+import dev.cairn.tier.PolicyEditor;
 import dev.cairn.tier.store.KeyFile;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.Map;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -42,6 +46,9 @@ final class TierKeyCommand extends Cairn.Group {
         @Option(names = "--key", required = true, paramLabel = "FILE", description = "The new key: 'cairn tier key new FILE' makes one.")
         Path file;
 
+        @Mixin
+        DryRun dryRun = new DryRun();
+
         @Override
         public void run() throws IOException {
             var tier = tier();
@@ -50,7 +57,15 @@ final class TierKeyCommand extends Cairn.Group {
                 throw new CommandFailure("tier " + name + " is not encrypted, and cannot become so: add another tier with --key");
             }
             var path = environment().absolute(file);
-            var refused = Stores.changeKey(bucket, path, () -> PolicyKey.set(tier.policyFile(), path));
+            var setting = Map.of("bucket.key", ConfigUtil.quoteString(path.toString()));
+            PolicyEditor.set(tier, setting, true);
+            Stores.requireKeyChange(bucket, path);
+            print("plan       store a keyring for %s, name that key in the policy, and delete the older keyrings", path);
+            print("           if that is interrupted, keep both keys and run this again");
+            if (dryRun.stops(this)) {
+                return;
+            }
+            var refused = Stores.changeKey(bucket, path, () -> PolicyEditor.set(tier, setting, false));
             explain(this, KeyFile.read(path));
             if (refused.isPresent()) {
                 print("warning    the old key still opens the older objects: %s. Run this again with the right to delete", refused.get());

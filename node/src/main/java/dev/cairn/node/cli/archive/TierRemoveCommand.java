@@ -1,13 +1,18 @@
 package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.DryRun;
 import java.io.IOException;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 
 @Command(name = "remove",
         description = {"Removes a tier: its policy, and the files' references to their copies. The bucket stays as it is. Deleted", "files cannot be brought back any more.", "",
             "Refuses while contents are offline. 'cairn stage -r DIR' brings them back. Stop the tier's agents first."})
 final class TierRemoveCommand extends TierCommand.OfOneTier {
+    @Mixin
+    DryRun dryRun = new DryRun();
+
     @Override
     public void run() throws IOException {
         var tier = tier();
@@ -20,6 +25,9 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
         for (var snapshot : snapshots(mount(dir)).getSnapshotsList())
             if (snapshot.getOfflineBlocks() > 0)
                 throw new CommandFailure("snapshot " + snapshot.getName() + " has offline files, which may be in this tier alone: delete it first");
+        print("plan       remove the policy; %d files lose their copy in tier %s, and %d deleted files can no longer be undeleted from it",
+                own.getCopiedFiles(), name, tier.requireRemovable());
+        if (dryRun.stops(this)) return;
         tier.remove();
         print("removed    tier %s; what is in %s stays there until you delete it", name, own.getUrl());
     }

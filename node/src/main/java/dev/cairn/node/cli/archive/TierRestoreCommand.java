@@ -1,6 +1,8 @@
 package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.DryRun;
+import dev.cairn.proto.CatalogueInode;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.TierCopy;
@@ -14,7 +16,9 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
+import java.util.LongSummaryStatistics;
 import java.util.Map;
+import java.util.function.Consumer;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -38,6 +42,9 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
     @Option(names = "--skip-unreadable", description = "Go on without objects of the catalogue that are missing or damaged. Files may then be missing or outdated.")
     boolean skipUnreadable;
 
+    @Mixin
+    DryRun dryRun = new DryRun();
+
     @Override
     public void run() throws IOException {
         var tier = tier();
@@ -46,8 +53,20 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
         try (var store = Stores.open(tier.policy().bucket());
              var from = source.open(tier.policy().bucket(), atMillis, warning -> print("warning    %s", warning))) {
             var lost = source.chooseVolume(from.store(), own);
-            tier.beginRestore(lost + (source.at == null ? "" : " at " + Instant.ofEpochMilli(atMillis))
-                    + (paths.isEmpty() ? "" : " with only " + paths));
+            var what = lost + (source.at == null ? "" : " at " + Instant.ofEpochMilli(atMillis)) + (paths.isEmpty() ? "" : " with only " + paths);
+            tier.requireRestorable(what);
+            print("plan       restore volume %s to %s", what, tier.root());
+            if (dryRun.stops(this)) {
+                try (var tree = read(from, lost)) {
+                    var sizes = new LongSummaryStatistics();
+                    walk(tree, inode -> sizes.accept(inode.getSize()));
+                    progress().now("");
+                    print("           %d names with %s", sizes.getCount(), Bytes.human(sizes.getSum()));
+                }
+                TierSettingsCommand.offer(this, tier, from.store(), lost, atMillis);
+                return;
+            }
+            tier.beginRestore(what);
             from.putBackKeyring();
             var users = new BucketUsers(store, own);
             // An intruder may have removed every sign of the old volume, and 'tier forget' would not know it.
@@ -61,8 +80,7 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
                 print("warning    the bucket is read-only, so volume %s cannot learn of this one and may delete contents that it needs", lost);
             }
             tier.sharedWith(List.copyOf(living));
-            try (var tree = from.tree(lost, environment().absolute(source.scratch),
-                    (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), (_, why) -> unreadable(why));
+            try (var tree = read(from, lost);
                     var writer = new TreeWriter(tier, tree, done -> progress().now("%d of %d files and directories".formatted(done.made() + done.alreadyThere(), tree.size())))) {
                 select(tree, from);
                 if (source.at != null) print("state      of %s", Instant.ofEpochMilli(atMillis));
@@ -78,8 +96,9 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
                 }
             }
             tier.endRestore();
+            TierSettingsCommand.offer(this, tier, from.store(), lost, atMillis);
             if (from.isSealed() && !tier.policy().history().locks()) print("warning    this volume renews no locks until you set history.lock in %s", tier.policyFile());
-            if (!paths.isEmpty()) print("warning    this volume has only a part: if you forget the old one, the other files' contents are deleted");
+            if (!paths.isEmpty()) print("warning    this volume has only a part: if you forget the old one, the other files' contents are deleted after history.keep");
             print("guest      nothing is deleted in the bucket until you say which volume is gone:");
             print("           the old one: %s", advice().command("tier forget %s DIR --volume %s".formatted(name, lost)));
             print("           this one, after a drill: %s", advice().command("tier forget %s OLD-MOUNT --volume %s".formatted(name, own)));
@@ -87,17 +106,28 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
         print("start      %s", advice().command("tier run %s DIR".formatted(name)));
     }
 
-    /// Leaves only the wanted paths in the tree, and sees to it that agents will find their contents.
-    private void select(CatalogueTree tree, RestoreSource from) throws IOException {
-        Map<String, Boolean> needed = tree.scratchMap("needed");
+    private CatalogueTree read(RestoreSource from, String volume) throws IOException {
+        return from.tree(volume, environment().absolute(source.scratch),
+                (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), (_, why) -> unreadable(why));
+    }
+
+    private Selection walk(CatalogueTree tree, Consumer<CatalogueInode> each) throws IOException {
         var selection = new Selection(tree, paths);
         var unknown = selection.walk((_, inode) -> {
-            var copy = TierCopy.of(inode);
-            if (copy != null) needed.put(copy.object(), true);
+            each.accept(inode);
             return true;
         });
         if (!unknown.isEmpty()) throw new CommandFailure(unknown.getFirst() + ": the catalogue has no such file; give a path from the volume's root");
-        selection.prune();
+        return selection;
+    }
+
+    /// Leaves only the wanted paths in the tree, and sees to it that agents will find their contents.
+    private void select(CatalogueTree tree, RestoreSource from) throws IOException {
+        Map<String, Boolean> needed = tree.scratchMap("needed");
+        walk(tree, inode -> {
+            var copy = TierCopy.of(inode);
+            if (copy != null) needed.put(copy.object(), true);
+        }).prune();
         long putBack = from.putBackContents(needed::containsKey, done -> progress().now("putting objects back: " + done), (_, why) -> unreadable(why));
         progress().now("");
         if (putBack > 0) print("put back   %d deleted or overwritten objects, from the bucket's versions", putBack);

@@ -18,6 +18,8 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -47,6 +49,9 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         print("");
         print("tier       %s%s", tier.getName(), tier.getUrl().isEmpty() ? "" : ", " + tier.getUrl());
         print("policy     %s", tier.getPolicy());
+        tier.getInForceList().stream().collect(Collectors.groupingBy(one -> one.getName().replaceFirst("\\..*", ""), TreeMap::new,
+                        Collectors.mapping(one -> one.getName().replaceFirst(".*\\.", "") + " = " + one.getValue(), Collectors.joining(", "))))
+                .forEach((section, values) -> print("in force   %s { %s }", section, values));
         print("copied     %d files, %s%s", tier.getCopiedFiles(), Bytes.human(tier.getCopiedBytes()),
                 tier.getBatches() == 0 ? "" : "; %d batch%s of changed files to come".formatted(tier.getBatches(), tier.getBatches() == 1 ? "" : "es"));
         if (excludes(tier)) print("left out   %s%s (%s) that the policy does not select%s", tier.getExcludedIncomplete() ? "at least " : "",

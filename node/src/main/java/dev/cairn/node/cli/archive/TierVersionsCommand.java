@@ -3,12 +3,14 @@ package dev.cairn.node.cli.archive;
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.FileVersions;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Reason;
 import dev.cairn.text.Times;
+import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.restore.Extraction;
@@ -17,6 +19,7 @@ import dev.cairn.tier.restore.Workshop;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -28,10 +31,12 @@ import java.time.ZoneId;
 import java.time.ZonedDateTime;
 import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeFormatterBuilder;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -57,8 +62,15 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
     @Option(names = "--replace", description = "Replace the file that is at FILE or TARGET.")
     boolean replace;
 
-    @Option(names = "--scratch", paramLabel = "DIR", description = "A directory for the catalogue while this runs. Default: /var/tmp.")
+    @Option(names = "--scratch", paramLabel = "DIR",
+            description = "A directory for the catalogue while this runs. Default: CAIRN_SCRATCH, or /var/tmp.")
     Path scratch = Catalogue.SCRATCH;
+
+    @Mixin
+    DryRun dryRun = new DryRun();
+
+    /// @param origin the volume that had it before a restore; empty for this one
+    private record Version(CatalogueInode line, String origin) {}
 
     @Override
     public void run() throws IOException {
@@ -74,14 +86,8 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
         var path = dir.toRealPath().resolve(dir.relativize(given));
         var volume = Long.toHexString(statVolume(dir).getFsid());
         var tier = TierCommand.existing(dir, name);
-        try (var store = Stores.open(tier.policy().bucket());
-             var tree = CatalogueTree.ofVersions(environment().absolute(scratch)).load(new Catalogue(store, volume),
-                     (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), (_, why) -> {
-                         progress().warn(why.getMessage() + "; versions may be missing");
-                         failIf(true);
-                     })) {
-            progress().now("");
-            var versions = PathVersions.of(tree, tier.root().relativize(path));
+        try (var store = Stores.open(tier.policy().bucket())) {
+            var versions = find(store, volume, tier.root().relativize(path));
             if (versions.isEmpty()) {
                 throw new CommandFailure("tier " + name + " has no version of " + file + ": 'cairn tier status DIR' shows what it keeps");
             }
@@ -89,32 +95,78 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
                 list(versions);
                 return;
             }
-            var version = versions.reversed().stream().filter(line -> line.getMode() != 0 && line.getStoredMs() <= at.toEpochMilli())
+            var candidates = versions.reversed().stream()
+                    .filter(one -> one.line.getMode() != 0 && one.line.getStoredMs() <= at.toEpochMilli()).toList();
+            // An origin that lives on has later versions, which only their own time selects.
+            var version = Stream.concat(candidates.stream().filter(one -> one.line.getStoredMs() == at.toEpochMilli()), candidates.stream())
                     .findFirst().orElseThrow(() -> new CommandFailure("tier %s has no version of %s from %s: its oldest is from %s"
                             .formatted(name, file, at, describe(versions.getFirst()).getStored())));
-            bringBack(tier, store, tree, version, target(path, version));
+            var target = target(path, version);
+            if (!json && (dryRun.wanted || replace)) {
+                print("plan       %s %s with the version of %s", Files.exists(target, LinkOption.NOFOLLOW_LINKS) ? "replace" : "make",
+                        FileNames.text(target), describe(version).getStored());
+            }
+            if (!dryRun.stops(this)) {
+                bringBack(tier, store, version, target);
+            } else if (json) {
+                list(List.of(version));
+            }
         }
     }
 
-    private static FileVersions.Version describe(CatalogueInode line) {
+    /// The versions of the volumes that this one was restored from come first.
+    private List<Version> find(ObjectStore store, String own, Path path) throws IOException {
+        var versions = new ArrayList<Version>();
+        for (var origin : new BucketUsers(store, own).origins()) {
+            int first = versions.size();
+            try {
+                for (var line : read(store, origin, path, false)) {
+                    // No agent looks after that catalogue, so it also names what has expired.
+                    var copy = TierCopy.of(line);
+                    if (copy == null ? line.getMode() != 0 || versions.size() > first : store.size(copy.object()) >= 0) {
+                        versions.add(new Version(line, origin));
+                    }
+                }
+            } catch (StoreException e) {
+                progress().warn(e.getMessage() + "; the versions of volume " + origin + " are missing");
+            }
+        }
+        read(store, own, path, true).forEach(line -> versions.add(new Version(line, "")));
+        return versions;
+    }
+
+    private List<CatalogueInode> read(ObjectStore store, String volume, Path path, boolean isOwn) throws IOException {
+        try (var tree = CatalogueTree.ofVersions(environment().absolute(scratch)).load(new Catalogue(store, volume),
+                (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), (_, why) -> {
+                    progress().warn(why.getMessage() + "; versions may be missing");
+                    failIf(isOwn);
+                })) {
+            progress().now("");
+            return PathVersions.of(tree, path);
+        }
+    }
+
+    private static FileVersions.Version describe(Version version) {
+        var line = version.line;
         var copy = TierCopy.of(line);
         return FileVersions.Version.newBuilder().setStored(WITH_MILLIS.format(Instant.ofEpochMilli(line.getStoredMs())))
                 .setDeleted(line.getMode() == 0).setSize(copy == null ? 0 : copy.size()).setMtimeSec(line.getMtimeSec())
-                .setObject(copy == null ? "" : copy.object()).build();
+                .setObject(copy == null ? "" : copy.object()).setOrigin(version.origin).build();
     }
 
-    private void list(List<CatalogueInode> lines) {
+    private void list(List<Version> lines) {
         var versions = lines.stream().map(TierVersionsCommand::describe).toList();
         if (json) {
             json(FileVersions.newBuilder().addAllVersions(versions).build());
             return;
         }
         print("%-24s %15s  %s", "STORED", "BYTES", "MODIFIED");
-        versions.forEach(one -> print("%-24s %15s  %s", one.getStored(), one.getDeleted() ? "-" : one.getSize(),
-                one.getDeleted() ? "deleted" : Instant.ofEpochSecond(one.getMtimeSec())));
+        versions.forEach(one -> print("%-24s %15s  %s%s", one.getStored(), one.getDeleted() ? "-" : one.getSize(),
+                one.getDeleted() ? "deleted" : Instant.ofEpochSecond(one.getMtimeSec()),
+                one.getOrigin().isEmpty() ? "" : "  on volume " + one.getOrigin()));
     }
 
-    private Path target(Path path, CatalogueInode version) {
+    private Path target(Path path, Version version) {
         var target = to == null ? path : environment().absolute(to);
         if (to == null && !replace && Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
             var suffix = ByteString.copyFromUtf8("." + describe(version).getStored().replace(":", ""));
@@ -150,12 +202,11 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
         return workshop;
     }
 
-    private void bringBack(TierDirectory tier, ObjectStore store, CatalogueTree tree, CatalogueInode version, Path target)
-            throws IOException {
-        try (var workshop = workshopFor(tier, target)) {
+    private void bringBack(TierDirectory tier, ObjectStore store, Version version, Path target) throws IOException {
+        try (var workshop = workshopFor(tier, target); var tree = new CatalogueTree(environment().absolute(scratch))) {
             var made = workshop.dir().resolve("file");
             progress().now("fetching " + Bytes.human(describe(version).getSize()));
-            new Extraction(store, tree, workshop.dir(), this).extract(made.getFileName(), version);
+            new Extraction(store, tree, workshop.dir(), this).extract(made.getFileName(), version.line);
             progress().now("");
             if (replace) {
                 Files.move(made, target, StandardCopyOption.ATOMIC_MOVE);

@@ -72,7 +72,7 @@ final class UndeleteCommand extends VolumeCommand.Printing {
     private long kept(Path dir, String tier) {
         return kept.computeIfAbsent(tier, name -> {
             try {
-                return TierDirectory.of(dir, name).policy().keepDeleted().toSeconds();
+                return TierDirectory.of(dir, name).keepDeletedSeconds();
             } catch (IOException e) {
                 return 0L;
             }

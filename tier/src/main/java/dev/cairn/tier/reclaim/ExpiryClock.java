@@ -1,0 +1,64 @@
+package dev.cairn.tier.reclaim;
+
+import dev.cairn.tier.KeepFile;
+import dev.cairn.tier.KeepRules;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierState;
+import dev.cairn.tier.store.CatalogueTree;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
+import org.jspecify.annotations.NullMarked;
+
+/// The time by which kept things expire: the earlier of the time that the volume has counted and the store's.
+@NullMarked
+public record ExpiryClock(TierContext context) {
+    /// An agent's and the store's time at one moment, in seconds.
+    private static final String READINGS = "store-clock";
+    private static final long FRESH_SECONDS = 3600;
+
+    /// The agent's time without the steps that do not count yet. It says whether the store has to be asked.
+    long countedSeconds() throws IOException {
+        long now = context.nowSeconds();
+        return KeepRules.countedSeconds(KeepRules.observe(new KeepFile(context.state()).read(), now), now);
+    }
+
+    /// The store shows its time on a new object. That is an empty one of the catalogue, for which even a full directory has room.
+    long agreedSeconds() throws IOException {
+        long counted = countedSeconds();
+        long now = context.nowSeconds();
+        if (Math.abs(now - readings(context.state())[0]) >= FRESH_SECONDS) {
+            var key = context.catalogue().write(List.of());
+            var stored = new AtomicLong();
+            context.store().list(key, object -> stored.set(object.stored().getEpochSecond()));
+            HistorySweep.added(context, key, List.of());
+            if (stored.get() == 0) {
+                // Another agent has compacted the catalogue. Nothing expires until the next round.
+                return 0;
+            }
+            context.state().replace(READINGS, now + " " + stored);
+        }
+        return Math.min(counted, now - storeLag(context.state()).toSeconds());
+    }
+
+    /// Whether a clock that has gone back was corrected: it had been ahead of the store's, and is nearer to that now.
+    boolean wasAheadOfStore() throws IOException {
+        long[] seconds = readings(context.state());
+        return storeLag(context.state()).isPositive() && context.nowSeconds() >= seconds[1]
+                && context.nowSeconds() - seconds[1] < seconds[0] - context.nowSeconds();
+    }
+
+    /// By how much the store's clock was last behind an agent's; zero for the usual skew.
+    public static Duration storeLag(TierState state) throws IOException {
+        long[] seconds = readings(state);
+        var lag = Duration.ofSeconds(seconds[0] - seconds[1]);
+        return lag.toMillis() > CatalogueTree.CLOCK_SKEW_MILLIS ? lag : Duration.ZERO;
+    }
+
+    private static long[] readings(TierState state) throws IOException {
+        var line = state.line(READINGS);
+        return line.matches("[0-9]{1,12} [0-9]{1,12}") ? Stream.of(line.split(" ")).mapToLong(Long::parseLong).toArray() : new long[2];
+    }
+}
