@@ -61,14 +61,10 @@ final class Outbox {
         flush();
     }
 
-    /// The term must leave its core alone until [#endWait], except within [#withoutRenewals].
+    /// The term must leave its core alone until [#endWait].
     synchronized void beginWait(ServerCore.Renewer meanwhile) {
         renewer = meanwhile;
         waitsSinceNanos = nanos.getAsLong();
-    }
-
-    synchronized void withoutRenewals(Runnable step) {
-        step.run();
     }
 
     /// Returns how long the wait has lasted.

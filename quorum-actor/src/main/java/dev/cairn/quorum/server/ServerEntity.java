@@ -45,7 +45,7 @@ import org.slf4j.LoggerFactory;
 public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
     private static final Logger LOG = LoggerFactory.getLogger(ServerEntity.class);
     /// Requests that share a journal entry. More gains nothing, and the entry is bounded.
-    static final int BATCH_REQUESTS_MAX = 256, BATCH_BYTES_MAX = 1 << 20;
+    private static final int BATCH_REQUESTS_MAX = 256, BATCH_BYTES_MAX = 1 << 20;
     private static final Duration PAUSE_MIN = Duration.ofMillis(100), PAUSE_MAX = Duration.ofSeconds(5);
     /// After somebody else has taken over: time enough to hear that this slot was taken for dead, and to end. It would only get in his way.
     private static final Duration PAUSE_SUPERSEDED = Duration.ofSeconds(2);
@@ -242,8 +242,6 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
             LOG.debug("a request came while the server is {}", status.phase());
             return this;
         }
-        var request = arrived.message.request();
-        if (busy && NextBatch.admits(request, waiting.size())) term.tell(new ServerTerm.Queued(request, waiting.size()));
         waiting.add(arrived.message);
         next();
         return this;

@@ -3,7 +3,6 @@ package dev.cairn.quorum.server;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
-import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.quorum.MessageParts;
 import dev.cairn.quorum.journal.JournalException;
@@ -31,9 +30,7 @@ import java.util.function.Consumer;
 import org.apache.pekko.actor.NoSerializationVerificationNeeded;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.Behavior;
-import org.apache.pekko.actor.typed.BehaviorInterceptor;
 import org.apache.pekko.actor.typed.PostStop;
-import org.apache.pekko.actor.typed.TypedActorContext;
 import org.apache.pekko.actor.typed.javadsl.ActorContext;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.persistence.typed.EventAdapter;
@@ -57,7 +54,7 @@ import org.slf4j.LoggerFactory;
 ///
 /// Every batch is persisted, and [TermJournal] decides behind the plugin where it goes.
 ///
-/// [ServerEntity] gives it one piece of work at a time, and announces the requests of the [NextBatch].
+/// [ServerEntity] gives it one piece of work at a time.
 final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEvent, ServerState> {
     private static final Logger LOG = LoggerFactory.getLogger(ServerTerm.class);
     /// A snapshot is taken when the events since the last one outweigh it, so that writing snapshots costs at most as much
@@ -72,9 +69,6 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
 
     /// @param tick whether the leases are to be looked at as well
     record Work(List<FromMount> requests, boolean tick) implements Command {}
-
-    /// The request will come again at this position of the next [Work].
-    record Queued(ServerRequest request, int position) implements Command {}
 
     /// @param failure null when the storage refuses the mount now
     private record Fenced(Fencing.Mount mount, Throwable failure) implements Command {}
@@ -94,9 +88,6 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     /// The state from the device, until this term has made it its own.
     private ServerState adopted;
     private ServerCore core;
-    private NextBatch nextBatch;
-    /// The slots are storing a batch, and nothing needs the state as that batch has left it.
-    private boolean mayRunAhead;
     private long bytesSinceSnapshot;
     private long snapshotBytes;
     private Optional<String> snapshotTrouble = Optional.empty();
@@ -109,22 +100,8 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
             // Pekko logs each failure of a persistent actor with its stack, at every attempt; the front says it once.
             context.setLoggerName("dev.cairn.quorum.supervision");
             var term = new ServerTerm(context, settings, journalBorn, lease, outbox, front);
-            return Behaviors.intercept(() -> term.new Pipeline(), unpublished(term.apply(context)));
+            return unpublished(term.apply(context));
         });
-    }
-
-    /// Pekko holds all commands back while it persists, so [Queued] does not pass through it.
-    private final class Pipeline extends BehaviorInterceptor<Command, Command> {
-        Pipeline() {
-            super(Command.class);
-        }
-
-        @Override
-        public Behavior<Command> aroundReceive(TypedActorContext<Command> actor, Command command, ReceiveTarget<Command> target) {
-            if (!(command instanceof Queued(var request, int position))) return target.apply(actor, command);
-            if (mayRunAhead) outbox.withoutRenewals(() -> nextBatch.decideEarly(request, position, System.nanoTime()));
-            return Behaviors.same();
-        }
     }
 
     /// Pekko tells the system's event stream of every event, for projections. Nobody listens here, and each time a thread would
@@ -164,10 +141,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
 
     @Override
     public boolean shouldSnapshot(ServerState state, ServerEvent event, long sequenceNr) {
-        boolean due = appending.reachesSlots() && (adopted != null || bytesSinceSnapshot > Math.max(SNAPSHOT_AFTER_BYTES_MIN, snapshotBytes));
-        // Pekko asks before it persists, and takes the snapshot afterwards.
-        mayRunAhead &= !due;
-        return due;
+        return appending.reachesSlots() && (adopted != null || bytesSinceSnapshot > Math.max(SNAPSHOT_AFTER_BYTES_MIN, snapshotBytes));
     }
 
     @Override
@@ -236,7 +210,6 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
             case Begin _ -> begin(state);
             case Work work -> work(state, work);
             case Fenced fenced -> fenced(state, fenced);
-            case Queued _ -> Effect().unhandled();
         };
     }
 
@@ -260,7 +233,6 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     private Effect<ServerEvent, ServerState> startTerm(ServerState state) {
         adopted = null;
         core = new ServerCore(state, ServerSettings.DEFAULT, settings.devices()::capacity, System::currentTimeMillis);
-        nextBatch = new NextBatch(core);
         var started = core.startTerm(settings.geometry(), settings.slot(), System.nanoTime());
         var decision = journal.outlivesDirectMounts() ? started.then(core.directMountsEnded()) : started;
         core.leasesOlderBy(lease.sinceFormerAnswers());
@@ -287,7 +259,6 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         appending = journal.append(state, decision.events(), tick);
         var persisted = appending.events().isEmpty() ? Effect().none() : Effect().persist(appending.events());
         return persisted.thenRun(_ -> {
-            mayRunAhead = false;
             appending.finish().run();
             core.waitedForJournal(outbox.endWait());
             then.run();
@@ -296,7 +267,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
 
     private Effect<ServerEvent, ServerState> work(ServerState state, Work work) {
         long now = System.nanoTime();
-        var renewer = nextBatch.renewer(now);
+        var renewer = core.renewer(now);
         var decision = Decision.NOTHING;
         boolean waits = false;
         batches++;
@@ -306,7 +277,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
             if (request.getManageCopies().getSyncJournal()) journal.requestSync();
             waits |= request.getManageCopies().getSyncJournal();
             mounts.put(request.getRid(), from.replyTo());
-            decision = decision.then(nextBatch.decide(request, now));
+            decision = decision.then(core.decide(request, now));
             waits |= !decision.events().isEmpty() || !decision.fences().isEmpty();
             // Up to the first event the state is durable, so a lock need not wait for a commit that has come after it.
             if (!waits) {
@@ -345,10 +316,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     }
 
     private Effect<ServerEvent, ServerState> carryOut(ServerState state, Decision decision, boolean tick, ServerCore.Renewer renewer) {
-        var effect = record(state, decision, tick, renewer, () -> done(state, decision, tick));
-        // A tick ends with a status, and the events of a fence would overtake those of the next batch.
-        mayRunAhead = !appending.needsState() && !tick && beingFenced.isEmpty();
-        return effect;
+        return record(state, decision, tick, renewer, () -> done(state, decision, tick));
     }
 
     private void done(ServerState state, Decision decision, boolean tick) {

@@ -17,15 +17,10 @@ public interface TermJournal {
     /// @param reachesSlots the slots' files have every event afterwards, so a snapshot may follow
     /// @param write        see [JournalPlugin.Batch]; it does not run without events
     /// @param finish       runs when the events are persisted, and before anybody hears of them
-    /// @param needsState   `write` or `finish` reads the state, so the server cannot decide the next batch meanwhile
-    record Append(List<ServerEvent> events, boolean reachesSlots, Supplier<List<ServerEvent>> write, Runnable finish, boolean needsState)
+    record Append(List<ServerEvent> events, boolean reachesSlots, Supplier<List<ServerEvent>> write, Runnable finish)
             implements JournalPlugin.Batch {
-        Append(List<ServerEvent> events, boolean reachesSlots, Supplier<List<ServerEvent>> write, Runnable finish) {
-            this(events, reachesSlots, write, finish, true);
-        }
-
         static Append onlyToSlots(List<ServerEvent> events) {
-            return new Append(events, true, () -> events, () -> {}, false);
+            return new Append(events, true, () -> events, () -> {});
         }
 
         static Append toSlots(List<ServerEvent> events, Runnable finish) {
