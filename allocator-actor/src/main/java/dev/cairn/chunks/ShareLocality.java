@@ -49,7 +49,10 @@ public final class ShareLocality {
         var local = map.devices().stream().filter(device -> device.getNodeId().equals(nodeId) && !device.getOut() && !device.getRemoving())
                 .map(VolumeDevice::getNr).toList();
         boolean scarce = share.terms().dataLow() || share.terms().report().getData().getFree() < share.dataBlocks();
-        return local.isEmpty() || scarce ? List.of() : share.someFreeData().stream().flatMap(free -> map.chunks(Role.DATA, free).stream())
-                .filter(part -> local.stream().noneMatch(part::isOn)).map(Chunk::blocks).toList();
+        // A mount without disks gives up only the blocks for which a write would wait.
+        var wanted = local.isEmpty() ? map.devices().stream().filter(device -> !device.getOut()).map(VolumeDevice::getNr).toList() : local;
+        return wanted.isEmpty() || scarce || !map.hasOwnedDevices() ? List.of()
+                : share.someFreeData().stream().flatMap(free -> map.chunks(Role.DATA, free).stream())
+                        .filter(part -> wanted.stream().noneMatch(part::isOn)).map(Chunk::blocks).toList();
     }
 }

@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server.core;
 
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.proto.ClaimMerge;
@@ -109,7 +110,8 @@ final class MergeDesk {
     private MergeTask assign(DecisionDraft draft, long rid, MergePlanner.Plan.Job job) {
         var pools = state.pools();
         draft.swapIfDue();
-        var space = pools.chooseMetadataOfBoth(job.blocks(), MergePlanner.SPACE_EXTENTS_MAX);
+        var space = draft.dataChoice.preferWritable(rid, Role.METADATA,
+                pools.chooseMetadataOfBoth(job.blocks(), MergePlanner.SPACE_EXTENTS_MAX), MergePlanner.SPACE_EXTENTS_MAX);
         if (Extent.blocks(space) < (job.tidies() ? job.blocks() : MergePlanner.SPACE_BLOCKS_MIN)) return null;
         var task = MergeTask.newBuilder().setJobId(state.nextJobId()).setRid(rid)
                 .addAllInputRunIds(job.inputs().stream().map(RunRef::getRunId).toList())

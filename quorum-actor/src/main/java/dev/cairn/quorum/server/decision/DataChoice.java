@@ -1,8 +1,10 @@
 package dev.cairn.quorum.server.decision;
 
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.MountShare;
 import dev.cairn.allocator.Stripes;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.proto.VolumeDevice;
@@ -17,6 +19,7 @@ import java.util.stream.Collectors;
 /// of them is on the writer's machine. That copy needs no network, neither for the write nor when the machine reads it.
 public final class DataChoice {
     private static final int STRIPED_SHARE_BLOCKS_MIN = 8 * Stripes.BLOCKS;
+    private static final int CANDIDATE_EXTENTS_MAX = 1 << 14;
 
     private final ServerState state;
     private Set<Integer> failing = Set.of();
@@ -47,8 +50,7 @@ public final class DataChoice {
                     () -> seeksNear ? map.freeIn(near, pools.dataFree(), count, MountShare.LONG_BLOCKS, extentsMax) : List.of(),
                     () -> striped(rid, sound, count, extentsMax),
                     () -> unsound.isEmpty() ? List.of() : map.freeIn(sound, pools.dataFree(), count, 1, extentsMax),
-                    // A mount may start before the disks are in.
-                    () -> unsound.isEmpty() ? List.of() : striped(rid, _ -> true, count, extentsMax));
+                    () -> unsound.isEmpty() ? List.of() : striped(rid, writable(rid), count, extentsMax));
             for (var choice : choices) {
                 var found = choice.get();
                 if (Extent.blocks(found) == count) {
@@ -56,7 +58,35 @@ public final class DataChoice {
                 }
             }
         }
-        return pools.chooseData(HolderId.mount(rid), count, extentsMax, zoneBlocks);
+        return preferWritable(rid, Role.DATA, pools.chooseData(HolderId.mount(rid), count, extentsMax, zoneBlocks), extentsMax);
+    }
+
+    /// Replaces a choice of which some blocks have no replica that is in, because a write to those waits for a disk. The choice stays
+    /// when too few other blocks are free: a full volume would be the wrong answer.
+    public List<Extent> preferWritable(long rid, Role space, List<Extent> chosen, int extentsMax) {
+        var map = state.chunks();
+        if (chosen.isEmpty() || map.devices().stream().noneMatch(VolumeDevice::getOut)) {
+            return chosen;
+        }
+        var writable = writable(rid);
+        if (chosen.stream().flatMap(blocks -> map.chunks(space, blocks).stream()).allMatch(writable)) {
+            return chosen;
+        }
+        var pools = state.pools();
+        var pool = space == Role.DATA ? pools.dataFree() : pools.metadataAvail();
+        long count = Extent.blocks(chosen);
+        var found = new ExtentSet();
+        map.chunks(space).stream().filter(writable).takeWhile(_ -> found.longestRun() < count && found.extents() < CANDIDATE_EXTENTS_MAX)
+                .forEach(chunk -> pool.within(chunk.blocks().start(), chunk.blocks().end(), extentsMax).forEach(found::add));
+        var others = found.take(count, extentsMax);
+        return Extent.blocks(others) >= (space == Role.DATA ? Math.min(count, pools.policy().dataLowMark()) : count) ? others : chosen;
+    }
+
+    /// A mount may start before any disk is in. Those of its own machine are about to come then.
+    private Predicate<Chunk> writable(long rid) {
+        var in = devices(device -> !device.getOut());
+        var usable = in.isEmpty() ? devices(device -> device.getNodeId().equals(state.mounts().get(rid).nodeId)) : in;
+        return chunk -> usable.isEmpty() || isOnAny(chunk, usable);
     }
 
     private List<Extent> striped(long rid, Predicate<Chunk> wanted, long count, int extentsMax) {

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server.decision;
 
 import dev.cairn.allocator.HolderId;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.GiveBackSpace;
 import dev.cairn.proto.InodeGrant;
@@ -132,7 +133,7 @@ public final class DecisionDraft {
             // A swap may be due before the grant, and another one when the grant has emptied the pool.
             for (int pool = 0; pool < 2 && missing > 0; pool++) {
                 swapIfDue();
-                var chosen = pools.chooseMetadata(missing, GRANT_EXTENTS_MAX);
+                var chosen = dataChoice.preferWritable(rid, Role.METADATA, pools.chooseMetadata(missing, GRANT_EXTENTS_MAX), GRANT_EXTENTS_MAX);
                 if (chosen.isEmpty()) continue;
                 grant(rid, chosen, List.of());
                 grantedMetadata.addAll(chosen);

@@ -14,13 +14,16 @@ import dev.cairn.chunks.ShareLocality;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice.Medium;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /// Streams go to all disks, and metadata to the fast ones.
@@ -78,6 +81,26 @@ class AllDisksTest {
             }
         }
         assertThat(exchanges).isBetween(2, 8);
+
+        volume.map.chunkAt(Role.DATA, remote.start()).copies().forEach(copy -> volume.setOut(copy.device(), true));
+        assertThat(withoutDisks.check(share, volume.map, Duration.ofHours(2).toNanos())).as("a write would wait").isTrue();
+    }
+
+    /// As after a recovery from one machine's disks, where the first refill comes before those are in.
+    @ParameterizedTest
+    @CsvSource({"256, true", "256, false", "16000000, true", "16000000, false"})
+    void aMachineThatIsAloneGetsOnlyBlocksThatItCanWrite(long diskMib, boolean ownDisksAreIn) {
+        var volume = volume(diskMib * MIB, "abbccdd");
+        for (var machine : List.of("a", "b", "c", "d")) {
+            long rid = machine.charAt(0);
+            volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid).setNodeId(machine)));
+            List.copyOf(volume.map.devices())
+                    .forEach(disk -> volume.setOut(disk.getNr(), !ownDisksAreIn || !disk.getNodeId().equals(machine)));
+            var grant = volume.draft.refill(rid, true, true, 0);
+            Map.of(Role.DATA, grant.getDataList(), Role.METADATA, grant.getMetadataList()).forEach((space, granted) ->
+                    assertThat(Extent.of(granted)).flatMap(blocks -> volume.map.chunks(space, blocks)).isNotEmpty().allMatch(chunk ->
+                            chunk.copies().stream().anyMatch(copy -> volume.map.device(copy.device()).getNodeId().equals(machine))));
+        }
     }
 
     private static int addSsd(PlacedVolume volume, long bytes) {
