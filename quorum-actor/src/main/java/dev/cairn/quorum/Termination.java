@@ -18,6 +18,9 @@ import org.slf4j.LoggerFactory;
 /// Pekko 1.7.0's remoting waits for all its streams without a limit, and a TLS stream may stay open for ever when the other side is
 /// silent. So the streams that are left after a short grace are aborted.
 public final class Termination {
+    /// The path of the actors that run the streams.
+    public static final String STREAMS = "/system/Materializers/*/*";
+
     private static final Logger LOG = LoggerFactory.getLogger(Termination.class);
     /// Remoting takes up to a second to flush its last messages.
     private static final Duration GRACE = Duration.ofMillis(1_500);
@@ -48,7 +51,7 @@ public final class Termination {
                 return;
             }
             LOG.debug("aborting the streams of actor system {}", system.name());
-            system.classicSystem().actorSelection("/system/Materializers/*/*").tell(PoisonPill.getInstance(), ActorRef.noSender());
+            system.classicSystem().actorSelection(STREAMS).tell(PoisonPill.getInstance(), ActorRef.noSender());
         }
     }
 }

@@ -14,13 +14,21 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.TestPorts;
 import dev.cairn.proto.JournalReply.Outcome;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.OptionalInt;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServerRpcWithProxy;
+import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -109,6 +117,59 @@ class RatisJournalTest {
         stop(0);
         await().atMost(Duration.ofSeconds(60)).until(() -> poll(1, wrong) > 0 || slots[1].leadership().leader().isEmpty());
         assertThat(wrong).hasValue(0);
+    }
+
+    @Test
+    void elections_follow_the_patience() throws Exception {
+        start(0);
+        var peer = ((RatisJournal) slots[0]).keeper.peer();
+        for (int term = 0; term < 6; term++) peer.patience.observe(term, false, System.nanoTime());
+        peer.syncTerm();
+        var division = peer.server.getDivision(peer.server.getGroupIds().iterator().next());
+        var timeout = division.getClass().getDeclaredMethod("getRandomElectionTimeout");
+        timeout.setAccessible(true);
+        assertThat(((TimeDuration) timeout.invoke(division)).toLong(TimeUnit.SECONDS)).isGreaterThan(8);
+    }
+
+    @Test
+    void a_peer_connects_anew_when_it_is_told_to() throws Exception {
+        start(0);
+        var rpc = (RaftServerRpcWithProxy<?, ?>) ((RatisJournal) slots[0]).keeper.peer().server.getServerRpc();
+        var other = RatisJournal.peerId(table.all().get(1));
+        Object before = rpc.getProxies().getProxy(other);
+        rpc.handleException(other, new IOException("silent"), true);
+        assertThat((Object) rpc.getProxies().getProxy(other)).isNotSameAs(before);
+    }
+
+    @Test
+    void a_taken_port_does_not_end_the_process() throws Exception {
+        try (var _ = new ServerSocket(table.all().getFirst().journalPort(), 1, InetAddress.getLoopbackAddress())) {
+            assertThatThrownBy(() -> start(0)).isInstanceOf(JournalException.class);
+        }
+    }
+
+    @Test
+    void the_leaders_senders_are_paced_and_its_successor_needs_no_timeout() throws Exception {
+        start(0, 1);
+        claim(slots[0]);
+        await().atMost(Duration.ofSeconds(60)).until(() -> Thread.getAllStackTraces().values().stream().flatMap(Stream::of)
+                .anyMatch(frame -> frame.getClassName().startsWith(PacedAppender.class.getName()) && frame.getMethodName().equals("await")));
+        // The leader goes on sending heartbeats, so no timeout can replace it.
+        int leader = await().until(() -> slots[0].leadership().leader(), OptionalInt::isPresent).orElseThrow(), next = 1 - leader;
+        await().atMost(Duration.ofSeconds(60)).until(() -> {
+            slots[next].processEnded(leader);
+            return slots[next].leadership().leader().equals(OptionalInt.of(next));
+        });
+    }
+
+    @Test
+    void a_group_goes_on_at_new_addresses() throws Exception {
+        start(0, 1);
+        submit(slots[0], append(claim(slots[0]).getEpoch(), 1, 3, 1000));
+        stopAll();
+        table = SlotTable.of(Journals.slots(3));
+        start(0, 1);
+        assertThat(claim(slots[1]).getHighestSequenceNr()).isEqualTo(3);
     }
 
     private int poll(int slot, AtomicInteger confirmations) {
