@@ -26,6 +26,7 @@ import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
 
 /// This slot's part of a volume's journal: a [FileJournal] when the slot has always been the only one, else a peer of a [RatisJournal].
 /// Both keep the same entries and the same [JournalState]; an entry is answered when it is durable and applied.
@@ -47,6 +48,7 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     }
 
     private final Map<String, Long> claims = new ConcurrentHashMap<>();
+    private final AtomicLong retaken = new AtomicLong();
     private final SlotTable labelled;
 
     Journal(SlotTable labelled) {
@@ -174,7 +176,8 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     /// What a writer begins with: nobody else may write to the stream from then on.
     CompletableFuture<JournalReply> claim(String persistenceId) {
         return claim(persistenceId, state().epoch(persistenceId), RANDOM.nextLong()).thenApply(reply -> {
-            claims.put(persistenceId, reply.getEpoch());
+            var former = claims.put(persistenceId, reply.getEpoch());
+            if (former != null && reply.getEpoch() > former + 1) retaken.incrementAndGet();
             return reply;
         });
     }
@@ -185,6 +188,11 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
                 // Somebody else has claimed meanwhile, or this slot had not heard of it.
                 .thenCompose(reply -> reply.getOutcome() == Outcome.STALE_EPOCH ? claim(persistenceId, reply.getEpoch(), claimId)
                         : CompletableFuture.completedFuture(reply));
+    }
+
+    /// How often this process has claimed a stream that another writer had taken from it.
+    public long retaken() {
+        return retaken.get();
     }
 
     /// The epoch that this process' latest claim of the stream was given; 0 before one, which no stream accepts.

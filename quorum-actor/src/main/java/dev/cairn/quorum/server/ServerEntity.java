@@ -47,7 +47,8 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
     /// Requests that share a journal entry. More gains nothing, and the entry is bounded.
     private static final int BATCH_REQUESTS_MAX = 256, BATCH_BYTES_MAX = 1 << 20;
     private static final Duration PAUSE_MIN = Duration.ofMillis(100), PAUSE_MAX = Duration.ofSeconds(5);
-    /// After somebody else has taken over: time enough to hear that this slot was taken for dead, and to end. It would only get in his way.
+    /// After somebody else has taken over: time enough to hear that this slot was taken for dead, and to end. A slot whose server
+    /// keeps taking the journal back leaves its cluster.
     private static final Duration PAUSE_SUPERSEDED = Duration.ofSeconds(2);
 
     /// All stay within one JVM: mounts on other nodes send [FromMount].

@@ -2,42 +2,78 @@ package dev.cairn.quorum.slots;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.OptionalInt;
 import java.util.Set;
 
-/// When a slot founds the volume's cluster, whom it puts out, and when it gives up the one that it is in. No clock, no actor.
+/// When a slot founds the volume's cluster, which one it joins, whom it puts out, and when it begins anew. No clock, no actor.
 ///
-///     looking for a cluster --another slot has one--> member --too few members for long--> gives up, and looks again
+///     looking for a cluster --is let in--> member --the cluster disagrees with the journal--> gives up, and looks again
 ///         '--leads the journal, and nobody has one--> member
 ///
-/// The slot that leads the journal has a majority of the slots behind it, and there is one such slot at a time. So a lone slot
-/// founds nothing, whatever its number. Two clusters can still come about: the leader has founded one and is cut off before
-/// anybody has joined it, or a slot that would join has not been let in yet. Then the leader's counts, and the others give up theirs.
+/// **The cluster of the journal's leader counts.** That slot has a majority behind it, so only that slot founds a cluster. Two can still
+/// come about when a join is slow, and Pekko can wait for ever for a member that has gone. A cluster holds nothing that the volume
+/// needs, so a slot replaces its actor system then, whatever the reason is.
 ///
-/// Sharding can wait for ever, for a member that has gone or for two that cannot reach each other. The cluster holds nothing that the
-/// volume needs, so its members give it up then, too.
+/// A new actor system costs seconds of CPU time. So all times here count only while this slot gets to run.
 final class Joining {
-    enum Action { WAIT, FOUND, GIVE_UP, GIVE_UP_UNPLACED }
+    enum Action {
+        WAIT(""),
+        FOUND(""),
+        GIVE_UP("has not been joined with a majority of the slots"),
+        GIVE_UP_APART("has not been joined with the journal's leader"),
+        GIVE_UP_UNPLACED("has been in a cluster that places no server"),
+        GIVE_UP_DEPOSED("has competed with another server for the journal");
 
+        final String reason;
+
+        Action(String reason) {
+            this.reason = reason;
+        }
+    }
+
+    /// What a slot knows at one tick. The numbers are those of slots.
+    ///
+    /// @param joined  members that answer this slot and have seen its gossip, and this slot; none while it is in no cluster. That a
+    ///                member's slot runs proves nothing, because the slot may be in another cluster by now
+    /// @param leader  of the journal
+    /// @param serving another slot that says that it has the server
+    /// @param retaken how often this slot has taken the journal back from another server
+    record View(Set<Integer> joined, int majority, OptionalInt leader, OptionalInt serving, long retaken) {}
+
+    static final Duration TICK = Duration.ofMillis(200);
     /// A cluster that remembers this slot from before lets it in after two seconds or so.
     static final Duration LOOKED = Duration.ofSeconds(3), TOO_FEW = Duration.ofSeconds(6);
+    /// Several times as long as a leader takes to replace its actor system and to join.
+    static final Duration APART = Duration.ofSeconds(15);
+    /// The members of other clusters have given up by then, so this slot's own actor system is in the way.
+    static final Duration ALONE = APART.multipliedBy(2);
     /// Many times as long as a failover on a busy machine.
     static final Duration UNPLACED = Duration.ofSeconds(20);
-
     /// Longer than [JournalLease#HELD]: who may still answer has no successor.
     static final Duration SILENT = Duration.ofMillis(1_250);
+    /// A server takes the journal once at its start, and once more if its predecessor has not ended yet. A third time shows a rival.
+    static final int RETAKES_MAX = 2;
+    private static final Duration RETAKES_FORGOTTEN = Duration.ofMinutes(1);
+    /// Pekko ignores the answer of a slot that it has asked before the latest one.
+    private static final Duration ASK_EACH = Duration.ofSeconds(1);
 
+    private final int self;
     private Set<?> suspects = Set.of();
-    private long since;
-    private long placedNanos;
+    private long tickedNanos;
+    /// The clock of the times below, each of which says since when its state has lasted.
+    private long runNanos;
+    private long lookingNanos, tooFewNanos, apartNanos, unplacedNanos, retakenNanos;
+    private boolean wasMember, led;
+    private long retaken, retakenBefore;
 
-    Joining(long nowNanos) {
-        since = nowNanos;
-        placedNanos = nowNanos;
+    Joining(int self, long nowNanos) {
+        this.self = self;
+        tickedNanos = nowNanos;
     }
 
     /// Some member hosts the server, which may take any time to start.
-    void serverPlaced(long nowNanos) {
-        placedNanos = nowNanos;
+    void serverPlaced() {
+        unplacedNanos = runNanos;
     }
 
     /// @param silence towards the journal's leader; null for a slot that does not vote, of which the leader hears nothing
@@ -55,21 +91,45 @@ final class Joining {
         return twice;
     }
 
-    /// @param members  of the cluster that this slot is in, itself included; 0: it is in none
-    /// @param majority of the slots that the volume has at present
-    /// @param leads    the journal
-    Action tick(int members, int majority, boolean leads, long nowNanos) {
-        if (members == 0) placedNanos = nowNanos;
-        if (nowNanos - placedNanos >= UNPLACED.toNanos()) {
-            placedNanos = nowNanos;
-            return Action.GIVE_UP_UNPLACED;
-        }
-        if (members >= majority || leads == members > 0) since = nowNanos;
-        long passed = nowNanos - since;
+    /// The slot that this one asks to let it in.
+    ///
+    /// @param others take turns while neither a leader nor a server is known elsewhere; not empty
+    int contact(View view, List<Integer> others) {
+        int leader = view.leader.orElse(self);
+        return leader != self ? leader : view.serving.orElse(others.get(Math.floorMod(runNanos / ASK_EACH.toNanos(), others.size())));
+    }
+
+    Action tick(View view, long nowNanos) {
+        runNanos += Math.min(nowNanos - tickedNanos, 2 * TICK.toNanos());
+        tickedNanos = nowNanos;
+        boolean member = !view.joined.isEmpty(), leads = view.leader.equals(OptionalInt.of(self));
+        boolean withLeader = !leads && view.leader.stream().anyMatch(view.joined::contains);
+        boolean changed = member != wasMember || leads != led;
+        wasMember = member;
+        led = leads;
+
+        // The server of a second cluster would depose one that works.
+        if (member || !leads || view.serving.isPresent()) lookingNanos = runNanos;
+        if (changed || withLeader || view.joined.size() >= view.majority) tooFewNanos = runNanos;
+        if (changed || withLeader || leads || view.leader.isEmpty()) apartNanos = runNanos;
+        if (!member) unplacedNanos = runNanos;
+        if (view.retaken != retaken) retakenNanos = runNanos;
+        retaken = view.retaken;
+        if (!member || lasts(retakenNanos, RETAKES_FORGOTTEN)) retakenBefore = retaken;
+
         // The only one who votes has nobody to look for.
-        var step = members == 0 && leads && (majority == 1 || passed >= LOOKED.toNanos()) ? Action.FOUND
-                : members > 0 && passed >= TOO_FEW.toNanos() ? Action.GIVE_UP : Action.WAIT;
-        if (step != Action.WAIT) since = nowNanos;
-        return step;
+        if (!member && leads && (view.majority == 1 || lasts(lookingNanos, LOOKED))) {
+            lookingNanos = runNanos;
+            return Action.FOUND;
+        }
+        // The leader gives way last, to a rival of an earlier version.
+        if (retaken - retakenBefore > (leads ? 2 * RETAKES_MAX : RETAKES_MAX)) return Action.GIVE_UP_DEPOSED;
+        if (lasts(unplacedNanos, UNPLACED)) return Action.GIVE_UP_UNPLACED;
+        if (lasts(apartNanos, member ? APART : ALONE)) return Action.GIVE_UP_APART;
+        return (member || leads) && lasts(tooFewNanos, leads ? ALONE : TOO_FEW) ? Action.GIVE_UP : Action.WAIT;
+    }
+
+    private boolean lasts(long sinceNanos, Duration time) {
+        return runNanos - sinceNanos >= time.toNanos();
     }
 }

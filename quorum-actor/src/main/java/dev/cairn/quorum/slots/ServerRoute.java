@@ -5,6 +5,7 @@ import dev.cairn.quorum.access.RemoteServer;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.function.Supplier;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
@@ -18,8 +19,10 @@ final class ServerRoute {
     private Object target;
     private Runnable withdrawal = () -> {};
     private boolean closed;
-    /// The cluster has not named a server or a relay yet.
-    private boolean joining = true;
+    /// The cluster names neither a server nor a relay.
+    private boolean unnamed = true;
+    /// Another slot that says that it has the server.
+    private Optional<QuorumSlot> serving = Optional.empty();
 
     ServerRoute(QuorumNode.Settings settings, ActorSystem<?> mounts) {
         this.settings = settings;
@@ -28,7 +31,8 @@ final class ServerRoute {
 
     /// @param relay passes the messages on, unless the server is here
     synchronized void follow(Optional<ActorRef<FromMount>> server, Optional<QuorumSlot> relay) {
-        joining &= server.isEmpty() && relay.isEmpty();
+        boolean wasNamed = !unnamed;
+        unnamed = server.isEmpty() && relay.isEmpty();
         if (server.isPresent() && server.get().path().address().hasLocalScope()) {
             take(server.get(), () -> listLocal(server.get()));
         } else if (relay.isPresent()) {
@@ -37,16 +41,23 @@ final class ServerRoute {
             // Not from the table of slots, which may not have that slot yet, or any more.
             var at = server.get().path().address();
             take(server.get(), () -> listRemote(new QuorumSlot(0, at.getHost().orElseThrow(), at.getPort().orElseThrow())));
-        } else if (!joining) {
+        } else if (wasNamed) {
             withdraw();
         }
     }
 
-    /// That slot says that it has the server. Joining the cluster takes seconds, for which a restarted mount's programs need not wait.
-    synchronized void hint(QuorumSlot slot) {
-        if (joining) {
-            take(slot, () -> listRemote(slot));
+    /// Takes another slot's word for it, so that the mounts and disks of a slot in no cluster need not wait for the join.
+    synchronized void heard(QuorumSlot slot, boolean hasServer) {
+        if (hasServer || serving.equals(Optional.of(slot))) {
+            serving = hasServer ? Optional.of(slot) : Optional.empty();
+            if (unnamed) {
+                serving.ifPresentOrElse(_ -> take(slot, () -> listRemote(slot)), this::withdraw);
+            }
         }
+    }
+
+    synchronized OptionalInt servingSlot() {
+        return serving.stream().mapToInt(QuorumSlot::nr).findFirst();
     }
 
     synchronized void close() {

@@ -13,7 +13,6 @@ import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
 import java.security.SecureRandom;
-import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -51,7 +50,6 @@ import org.apache.pekko.cluster.sharding.typed.javadsl.ClusterSharding;
 import org.apache.pekko.cluster.typed.Cluster;
 import org.apache.pekko.cluster.typed.Down;
 import org.apache.pekko.cluster.typed.Join;
-import org.apache.pekko.cluster.typed.JoinSeedNodes;
 import org.apache.pekko.remote.RemoteActorRefProvider;
 import org.apache.pekko.remote.artery.ThisActorSystemQuarantinedEvent;
 import org.slf4j.Logger;
@@ -68,7 +66,6 @@ import scala.Option;
 /// Slots come and go: the journal says who they are at present, and who of them votes. A new one joins when it does.
 final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private static final Logger LOG = LoggerFactory.getLogger(SlotGuardian.class);
-    private static final Duration TICK = Duration.ofMillis(200);
     private static final int GOSSIP_TICKS = 10;
 
     sealed interface Command extends NoSerializationVerificationNeeded {}
@@ -98,7 +95,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private Optional<ActorRef<FromMount>> server = Optional.empty();
     private long term;
     /// Where this slot looks for a cluster.
-    private List<Address> others = List.of();
+    private Optional<Address> contact = Optional.empty();
     private boolean asking;
     private Object lastMembers;
     private int gossipTicks;
@@ -110,7 +107,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     static Behavior<Command> create(QuorumNode.Settings settings, CompletableFuture<Journal> journal, ServerRoute route,
             Supplier<SlotReach> reach, Consumer<QuorumStatus> listener) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
-            timers.startTimerWithFixedDelay(Timer.TICK, TICK);
+            timers.startTimerWithFixedDelay(Timer.TICK, Joining.TICK);
             return new SlotGuardian(context, settings, journal, route, reach, listener);
         }));
     }
@@ -124,7 +121,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         this.reach = reach;
         this.listener = listener;
         cluster = Cluster.get(context.getSystem());
-        joining = new Joining(System.nanoTime());
+        joining = new Joining(settings.self(), System.nanoTime());
         var key = ServerProtocol.serviceKey(settings.fsid());
         context.getSystem().receptionist().tell(Receptionist.subscribe(key,
                 context.messageAdapter(Receptionist.Listing.class,
@@ -163,7 +160,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
                 .onMessage(ProcessEnded.class, this::processEnded)
                 .onMessage(ShutOut.class, this::shutOut)
                 .onMessage(Placed.class, placed -> {
-                    if (placed.found) joining.serverPlaced(System.nanoTime());
+                    if (placed.found) joining.serverPlaced();
                     return this;
                 })
                 .onMessage(Heard.class, heard -> {
@@ -180,22 +177,21 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private Behavior<Command> tick() {
         var reachable = reachable();
         var voters = voters();
-        boolean leads = leadership().leader().equals(OptionalInt.of(settings.self()));
-        if (reachable.isEmpty() && voters.contains(settings.slot())) look(voters);
+        var leader = leadership().leader();
+        boolean leads = leader.equals(OptionalInt.of(settings.self())), votes = voters.contains(settings.slot());
+        var view = new Joining.View(reachable.isEmpty() ? Set.of() : joined(), voters.size() / 2 + 1, votes ? leader : OptionalInt.empty(),
+                route.servingSlot(), opened() ? journal.join().retaken() : 0);
+        if (reachable.isEmpty() && votes) look(view, voters);
         if (!reachable.isEmpty()) lookForServer();
         if (!reachable.isEmpty()) gossipWhileUnsettled();
-        switch (joining.tick(withAnswering(reachable), voters.size() / 2 + 1, leads, System.nanoTime())) {
+        var action = joining.tick(view, System.nanoTime());
+        switch (action) {
             case WAIT -> {}
             case FOUND -> cluster.manager().tell(Join.create(cluster.selfMember().address()));
-            case GIVE_UP -> {
-                LOG.warn("slot {} has been in a cluster without a majority for {} s; it leaves it and looks for another",
-                        settings.self(), Joining.TOO_FEW.toSeconds());
+            case GIVE_UP, GIVE_UP_APART, GIVE_UP_UNPLACED, GIVE_UP_DEPOSED -> {
+                LOG.warn("slot {} {} for some time; it looks for a cluster anew", settings.self(), action.reason);
                 getContext().getSystem().terminate();
-            }
-            case GIVE_UP_UNPLACED -> {
-                LOG.warn("the cluster of slot {} has placed no server for {} s; the slot leaves it and looks for another",
-                        settings.self(), Joining.UNPLACED.toSeconds());
-                getContext().getSystem().terminate();
+                return Behaviors.stopped();
             }
         }
         // Another leader may have seen to it.
@@ -231,7 +227,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     /// A server registers only when it serves. Until then sharding is asked, also about this slot alone, which needs no other's answer.
     private void lookForServer() {
         if (livingServers().findAny().isPresent()) {
-            joining.serverPlaced(System.nanoTime());
+            joining.serverPlaced();
             return;
         }
         if (cluster.selfMember().status().equals(MemberStatus.up())) ClusterMember.startServer(getContext().getSystem());
@@ -268,13 +264,15 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         cluster.manager().tell(new Down(member.address()));
     }
 
-    /// Goes on until one of them lets this slot in.
-    private void look(List<QuorumSlot> voters) {
-        // This slot is not among them: whoever is first in this list founds a cluster by himself.
-        var found = voters.stream().filter(slot -> slot.nr() != settings.self()).map(this::address).toList();
-        if (found.equals(others)) return;
-        others = found;
-        if (!others.isEmpty()) cluster.manager().tell(new JoinSeedNodes(others));
+    /// Pekko repeats the request until this slot is let in. With a list of seed nodes it would join whichever cluster answers first, and
+    /// each attempt would have all members compare their whole configuration, faster than a starved one can.
+    private void look(Joining.View view, List<QuorumSlot> voters) {
+        var others = voters.stream().map(QuorumSlot::nr).filter(nr -> nr != settings.self()).toList();
+        if (others.isEmpty()) return;
+        var answering = others.stream().filter(reach.get().answering()::contains).toList();
+        var next = slots().slot(joining.contact(view, answering.isEmpty() ? others : answering)).map(this::address);
+        if (!next.equals(contact)) next.map(Join::create).ifPresent(cluster.manager()::tell);
+        contact = next;
     }
 
     /// Members that are silent to the cluster and to the journal's leader, which is this slot, or have no slot any more. A leader that is
@@ -309,14 +307,18 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         var reachable = new HashSet<Address>();
         seen.getMembers().forEach(member -> reachable.add(member.address()));
         seen.getUnreachable().forEach(member -> reachable.remove(member.address()));
-        return reachable.contains(cluster.selfMember().address()) ? reachable : Set.of();
+        return reachable.contains(cluster.selfMember().address()) && !cluster.isTerminated() ? reachable : Set.of();
     }
 
-    /// Counts these and the members that answer this slot. A cut between two others is no reason to give up the cluster.
-    private int withAnswering(Set<Address> reachable) {
-        var answering = reach.get().answering();
-        return reachable.isEmpty() ? 0 : (int) Stream.concat(reachable.stream(),
-                living().filter(member -> at(member).filter(slot -> answering.contains(slot.nr())).isPresent())).distinct().count();
+    /// See [Joining.View]. This slot's own failure detector decides, because a cut between two others makes both unreachable.
+    private Set<Integer> joined() {
+        var detector = org.apache.pekko.cluster.Cluster.get(getContext().getSystem()).failureDetector();
+        var seenBy = cluster.state().getSeenBy();
+        var reachable = reachable();
+        var joined = new HashSet<>(numbers(living().filter(seenBy::contains)
+                .filter(member -> detector.isMonitoring(member) ? detector.isAvailable(member) : reachable.contains(member))));
+        joined.add(settings.self());
+        return joined;
     }
 
     private Behavior<Command> publish() {

@@ -57,16 +57,12 @@ final class SlotWatch implements AutoCloseable {
         }
 
         /// Returns the latest answer while the slot counts as reached, and asks again unless a question is still under way.
-        Optional<NodeService.Description> ask(Runnable ifHasServer) {
+        Optional<NodeService.Description> ask(Consumer<NodeService.Description> atOnce) {
             if (question.isDone()) {
                 answer = question.isCompletedExceptionally() ? null : question.join();
                 unansweredRounds = 0;
                 question = client.link().thenCompose(NodeService::describe).toCompletableFuture();
-                var _ = question.thenAccept(said -> {
-                    if (said.hasServer()) {
-                        ifHasServer.run();
-                    }
-                });
+                var _ = question.thenAccept(atOnce);
             } else {
                 unansweredRounds++;
             }
@@ -110,10 +106,10 @@ final class SlotWatch implements AutoCloseable {
         var answers = new HashMap<Integer, Optional<Set<Integer>>>();
         for (var slot : others) {
             peers.computeIfAbsent(slot, _ -> new Peer(LinkClient.start(settings.get(), List.of(slot.link()))))
-                    .ask(() -> route.hint(slot)).ifPresent(said -> {
+                    .ask(said -> route.heard(slot, said.hasServer())).ifPresentOrElse(said -> {
                         answers.put(slot.nr(), said.reaches());
                         labelled.accept(said.label().slots());
-                    });
+                    }, () -> route.heard(slot, false));
         }
         reach = reach.next(self.getSlot(), answers);
         server.tell(reach.report(self, others.stream().map(this::node).toList()));
@@ -129,6 +125,7 @@ final class SlotWatch implements AutoCloseable {
         for (var slot : List.copyOf(peers.keySet())) {
             if (!wanted.contains(slot)) {
                 peers.remove(slot).client.close();
+                route.heard(slot, false);
             }
         }
     }

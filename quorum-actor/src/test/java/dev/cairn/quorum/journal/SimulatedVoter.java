@@ -32,6 +32,10 @@ public final class SimulatedVoter {
         return leader != null;
     }
 
+    public boolean follows(SimulatedVoter other) {
+        return leader == other;
+    }
+
     /// Of another voter towards this leader.
     public Duration silence(SimulatedVoter other, long nowNanos) {
         return Duration.ofNanos(nowNanos - Math.max(electedNanos, heardNanos.getOrDefault(other, 0L)));

@@ -9,6 +9,7 @@ import dev.cairn.quorum.server.ServerStatus.Phase;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.IntStream;
 import org.apache.pekko.actor.ActorRef;
@@ -19,6 +20,7 @@ import org.apache.pekko.cluster.Member;
 import org.apache.pekko.cluster.MemberStatus;
 import org.apache.pekko.cluster.UniqueAddress;
 import org.apache.pekko.cluster.typed.Cluster;
+import org.apache.pekko.cluster.typed.Join;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -69,6 +71,23 @@ class StuckShardingTest {
         var before = systems();
 
         await().during(Joining.UNPLACED.plusSeconds(5)).atMost(WITHIN).until(() -> systems().equals(before));
+    }
+
+    /// On a starved machine, the leader's time to look for a cluster ends before the others have let it in.
+    @Test
+    void twoClustersBecomeOneWithOneServer() {
+        start(false, Phase.SERVING);
+        var leader = await().atMost(WITHIN).until(() -> nodes.stream()
+                .filter(node -> node.node.quorum().leader().orElse(-1) == node.node.settings.self()).findAny(), Optional::isPresent)
+                .orElseThrow().cluster();
+        var former = leader.system();
+        former.terminate();
+        var founder = Cluster.get(await().atMost(WITHIN).pollInterval(Duration.ofMillis(1)).until(leader::system, next -> next != former));
+        founder.manager().tell(Join.create(founder.selfMember().address()));
+
+        await().atMost(WITHIN).until(() -> nodes.stream().map(node -> Cluster.get(node.cluster().system()).state())
+                .allMatch(state -> state.getSeenBy().size() == nodes.size() && state.getUnreachable().isEmpty()));
+        awaitHost(Phase.SERVING);
     }
 
     private TestNode start(boolean journalBorn, Phase expected) {

@@ -24,7 +24,7 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-/// Plays deaths, returns and cuts on one thread, so that a seed repeats how the timeouts of election, joining, [SlotReach] and
+/// Plays deaths, returns, cuts and overload on one thread, so that a seed repeats how the timeouts of election, joining, [SlotReach] and
 /// [NodeTable] meet. Three or five machines have a slot and a disk, the next one has only a disk, and the last one has neither.
 class LivenessSimulationTest {
     private static final int SEEDS = Boolean.getBoolean("cairn.long") ? 500 : 12;
@@ -58,6 +58,19 @@ class LivenessSimulationTest {
         });
     }
 
+    @Test
+    void afterOverloadAllSlotsAreInOneClusterWhoseServerStays() {
+        forEachSeed(history -> {
+            for (int round = 0; round < 4; round++) {
+                history.overload();
+                history.heal();
+                var term = history.term;
+                history.live(40 * STEPS_PER_SECOND);
+                assertThat(history.term).isSameAs(term);
+            }
+        });
+    }
+
     private static void forEachSeed(Consumer<History> play) {
         for (int seed = 0; seed < SEEDS; seed++) {
             try {
@@ -77,6 +90,8 @@ class LivenessSimulationTest {
         final long[] noticedAt = new long[7];
         int disk = -1;
         boolean up = true;
+        long stalledUntil;
+        Duration lag = Duration.ZERO;
         SimulatedMember member;
         SlotReach reach = SlotReach.UNKNOWN;
 
@@ -84,7 +99,7 @@ class LivenessSimulationTest {
             this.nr = nr;
             node = SlotNode.newBuilder().setSlot(nr).setNodeId(Character.toString('a' + nr)).setIncarnation(nr + 1).build();
             voter = new SimulatedVoter(random, Duration.ofMillis(random.nextInt(4) == 0 ? 1500 : 5));
-            member = new SimulatedMember(voter, 0);
+            member = new SimulatedMember(nr, voter, 0);
         }
 
         @Override
@@ -132,7 +147,7 @@ class LivenessSimulationTest {
         private void start(Machine machine) {
             if (!machine.up) {
                 machine.up = true;
-                machine.member = new SimulatedMember(machine.voter, nanos());
+                machine.member = new SimulatedMember(machine.nr, machine.voter, nanos());
             }
         }
 
@@ -155,6 +170,21 @@ class LivenessSimulationTest {
             }
             live(5 * STEPS_PER_SECOND);
             heal();
+        }
+
+        /// Machines stand still for seconds, and get their answers late.
+        void overload() {
+            for (int stall = 0; stall < 30; stall++) {
+                var machine = slots.get(random.nextInt(slots.size()));
+                machine.stalledUntil = step + random.nextInt(8 * STEPS_PER_SECOND);
+                machine.lag = Duration.ofSeconds(random.nextInt(20));
+                live(random.nextInt(6 * STEPS_PER_SECOND));
+            }
+            machines.forEach(machine -> machine.lag = Duration.ZERO);
+        }
+
+        private boolean runs(Machine machine) {
+            return machine.up && step >= machine.stalledUntil;
         }
 
         void heal() {
@@ -182,7 +212,7 @@ class LivenessSimulationTest {
         }
 
         private boolean passes(Machine from, Machine to) {
-            return from.up && to.up && !cut[from.nr][to.nr];
+            return runs(from) && runs(to) && !cut[from.nr][to.nr];
         }
 
         private boolean answers(Machine from, Machine to) {
@@ -200,9 +230,9 @@ class LivenessSimulationTest {
         void live(int steps) {
             for (long end = step + steps; step < end; step++) {
                 machines.forEach(this::followLinks);
-                slots.stream().filter(slot -> slot.up).forEach(this::elect);
+                slots.stream().filter(this::runs).forEach(this::elect);
                 placeServer();
-                machines.stream().filter(machine -> machine.up).forEach(this::report);
+                machines.stream().filter(this::runs).forEach(this::report);
                 if (server != null && nanos() % ServerSettings.DEFAULT.tick().toNanos() == 0) {
                     table.tick();
                     devices.tick(volume.draft);
@@ -228,16 +258,18 @@ class LivenessSimulationTest {
             int majority = slots.size() / 2 + 1;
             slot.voter.step(reached.stream().map(other -> other.voter).toList(), majority, nanos());
             if (slot.member.hasEnded()) {
-                slot.member = new SimulatedMember(slot.voter, nanos());
+                slot.member = new SimulatedMember(slot.nr, slot.voter, nanos());
             } else if (step % 2 == 0) {
-                slot.member.step(reached.stream().map(other -> other.member).toList(), majority, nanos());
+                slot.member.step(reached.stream().map(other -> other.member).toList(), majority, slot.lag, nanos());
             }
         }
 
-        /// Each server begins with an empty table.
+        /// Each server begins with an empty table. Rivals take the journal in turn.
         private void placeServer() {
-            server = slots.stream().filter(slot -> slot.up && slot.member.hostsServer() && slot.voter.hasLeader()).findFirst().orElse(null);
+            var hosts = slots.stream().filter(slot -> runs(slot) && slot.member.hostsServer() && slot.voter.hasLeader()).toList();
+            server = hosts.isEmpty() ? null : hosts.get(Math.floorMod(step / (3 * STEPS_PER_SECOND), hosts.size()));
             if (server != null && !server.member.equals(term)) {
+                server.member.depose(term == null ? server.member : term);
                 term = server.member;
                 table = new NodeTable(volume.state, ServerSettings.DEFAULT);
                 devices = new DeviceDesk(volume.state, volume.maps, table, ServerSettings.DEFAULT, _ -> true,
