@@ -38,13 +38,13 @@
     <netty.version>4.2.21.Final</netty.version>
     <!-- The one that Netty is compiled against. -->
     <tcnative.version>2.0.85.Final</tcnative.version>
-    <micrometer.version>1.17.3</micrometer.version>
+    <micrometer.version>1.18.0</micrometer.version>
     <!-- The one that Pekko is compiled against. 2.x needs jdk.internal.misc exported, or Artery ends at its start. -->
     <agrona.version>1.22.0</agrona.version>
     <lz4.version>1.14.1</lz4.version>
     <picocli.version>4.7.7</picocli.version>
     <!-- Of protobuf-java-util, which names one that is too old for the tests' S3 server. -->
-    <gson.version>2.12.1</gson.version>
+    <gson.version>2.15.0</gson.version>
     <awssdk.version>2.59.7</awssdk.version>
     <tink.version>1.24.0</tink.version>
     <zstd.version>1.6.0-2</zstd.version>
@@ -52,10 +52,10 @@
     <jspecify.version>1.0.1</jspecify.version>
     <slf4j.version>2.0.20</slf4j.version>
     <logback.version>1.6.8</logback.version>
-    <junit.version>5.14.4</junit.version>
+    <junit.version>5.14.5</junit.version>
     <jqwik.version>1.9.3</jqwik.version>
     <assertj.version>3.27.7</assertj.version>
-    <awaitility.version>4.3.0</awaitility.version>
+    <awaitility.version>4.4.0</awaitility.version>
     <archunit.version>1.5.0</archunit.version>
     <s3proxy.version>3.1.0</s3proxy.version>
     <jclouds.version>2.7.0</jclouds.version>
