@@ -24,7 +24,7 @@ public final class Termination {
     private static final Logger LOG = LoggerFactory.getLogger(Termination.class);
     /// Remoting takes up to a second to flush its last messages.
     private static final Duration GRACE = Duration.ofMillis(1_500);
-    private static final int ABORTS_MAX = 8;
+    private static final Duration ENDED_WITHIN = GRACE.multipliedBy(9);
 
     private Termination() {}
 
@@ -45,13 +45,15 @@ public final class Termination {
     public static void finish(ActorSystem<?> system) {
         system.terminate();
         var ended = system.getWhenTerminated().toCompletableFuture();
-        for (int aborts = 0; !Threads.await(ended, GRACE); aborts++) {
-            if (aborts == ABORTS_MAX) {
-                LOG.warn("actor system {} did not end in time; the node goes on without it, and nothing is lost", system.name());
-                return;
+        // This goes on after the wait. A stream that is left would keep the other slots' connections away from the next system.
+        Threads.start("actor-system-end", () -> {
+            while (!Threads.await(ended, GRACE)) {
+                LOG.debug("aborting the streams of actor system {}", system.name());
+                system.classicSystem().actorSelection(STREAMS).tell(PoisonPill.getInstance(), ActorRef.noSender());
             }
-            LOG.debug("aborting the streams of actor system {}", system.name());
-            system.classicSystem().actorSelection(STREAMS).tell(PoisonPill.getInstance(), ActorRef.noSender());
+        });
+        if (!Threads.await(ended, ENDED_WITHIN)) {
+            LOG.warn("actor system {} did not end in time; the node goes on without it, and nothing is lost", system.name());
         }
     }
 }
