@@ -10,7 +10,6 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestReporter;
 
 /// Three machines get a few percent of their CPU time, and find their way back without a command.
 @Tag("slow")
@@ -19,7 +18,7 @@ class OverloadTest {
     private static final Duration STARVED = Duration.ofSeconds(System.getProperty("cairn.long") != null ? 240 : 25);
 
     @Test
-    void allMountsWorkAndAllSlotsAreJoinedSoonAfterwards(TestReporter reporter) throws IOException {
+    void allMountsWorkAndAllSlotsAreJoinedSoonAfterwards() throws IOException {
         try (var cluster = new OwnedCluster()) {
             var machines = List.of(cluster.machine("a"), cluster.machine("b"), cluster.machine("c"));
             var first = machines.getFirst();
@@ -33,7 +32,7 @@ class OverloadTest {
             var command = new ArrayList<>(
                     List.of("python3", script.toString(), System.getProperty("cairn.seed", "1"), Long.toString(STARVED.toSeconds())));
             machines.forEach(machine -> command.add(machine.pid() + ":" + machine.mount));
-            reporter.publishEntry(TestVolume.run(STARVED.plusMinutes(3), Map.of(), command.toArray(String[]::new)).orFail().out());
+            System.out.print(TestVolume.run(STARVED.plusMinutes(3), Map.of(), command.toArray(String[]::new)).orFail().out());
 
             await().atMost(Duration.ofMinutes(1)).pollInterval(Duration.ofSeconds(1)).untilAsserted(() -> assertThat(machines)
                     .allSatisfy(machine -> assertThat(machine.status()).doesNotContain("not joined", "MISSING")
