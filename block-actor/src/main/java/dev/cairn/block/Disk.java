@@ -3,6 +3,7 @@ package dev.cairn.block;
 import dev.cairn.block.DeviceLabel.Part;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.linux.Libc;
+import dev.cairn.proto.JournalPoint;
 import java.lang.foreign.Arena;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -21,11 +22,11 @@ public final class Disk implements AutoCloseable {
     /// A read of this size belongs to a stream, for which the mount reads ahead.
     public static final int STREAM_READ_BYTES = 256 << 10;
     private static final Logger LOG = LoggerFactory.getLogger(Disk.class);
-    private static final List<LabelNote> GENERATIONS = List.of(LabelNote.GENERATION, LabelNote.GENERATION_COPY);
     private static final long UNREADABLE = -1;
 
     private final LocalDevice file;
     private final long fsid;
+    private volatile Optional<JournalPoint> point = Optional.empty();
 
     private Disk(LocalDevice file, long fsid) {
         this.file = file;
@@ -182,7 +183,7 @@ public final class Disk implements AutoCloseable {
     }
 
     private List<Long> generations() {
-        return GENERATIONS.stream().map(this::generationIn).toList();
+        return DiskStamp.NOTES.stream().map(this::generationIn).toList();
     }
 
     private long generationIn(LabelNote note) {
@@ -217,11 +218,14 @@ public final class Disk implements AutoCloseable {
         }
     }
 
+    /// Sets the point that is stored beside each generation from now on: see [DiskStamp].
+    public void stampWith(JournalPoint next) {
+        point = Optional.of(next);
+    }
+
     /// Durably.
     public void storeGeneration(long generation) throws DeviceException {
-        for (var note : GENERATIONS) {
-            note.write(file, fsid, LabelNote.content().putLong(generation));
-        }
+        new DiskStamp(generation, point).write(file, fsid);
         file.flush();
     }
 

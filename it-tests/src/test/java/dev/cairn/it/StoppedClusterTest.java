@@ -10,6 +10,7 @@ import dev.cairn.node.Commands;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.member.Founding;
 import dev.cairn.node.member.MemberFile;
+import dev.cairn.node.member.Permission;
 import java.io.ByteArrayOutputStream;
 import java.io.Closeable;
 import java.io.IOException;
@@ -64,7 +65,7 @@ class StoppedClusterTest {
     }
 
     /// Closing stands for Ctrl-C.
-    private static Closeable serve(Machine machine) {
+    static Closeable serve(Machine machine) {
         var printed = new ByteArrayOutputStream();
         var environment = new Environment(new PrintStream(printed), System.err, Map.of(), machine.home, AdminIoctl::call);
         var words = Stream.concat(Stream.of(RecoveryPage.words("cairn check --serve")), Stream.of("--state=" + machine.state.dir()));
@@ -124,6 +125,7 @@ class StoppedClusterTest {
             assertThat(RecoveryPage.run(a, "cairn check --repair --yes").orFail().out()).contains("repaired");
         }
         assertThat(new MemberFile(b.state).read().hasSlot()).isFalse();
+        Scratch.refused(b.up(), "has given up its slot", "--join");
         run(b, "check").orFail();
     }
 
@@ -143,10 +145,10 @@ class StoppedClusterTest {
     private void goOnWithoutOneDisk() throws IOException {
         // An outdated disk must not draw a newer one into its past.
         run(b, "recover", "--accept-loss", second + ".old").orFail();
-        assertThatThrownBy(() -> new Founding(b.state).addDisks(List.of(first), false)).hasMessageContaining("has changes that");
+        assertThatThrownBy(() -> new Founding(b.state).addDisks(List.of(first), Permission.NONE)).hasMessageContaining("--give-up");
 
         Scratch.refused(run(a, "recover", second), "as it was at 20", "nothing has been changed", "--accept-loss");
-        assertThat(a.state.dir()).doesNotExist();
+        Scratch.refused(a.up(), "new, empty volume", "cairn recover");
         RecoveryPage.run(a, "cairn recover --accept-loss DISK...", second).orFail();
         RecoveryPage.run(a, "cairn up DIR", a.mount).orFail();
         has(a, "early", "unsynced", "last");

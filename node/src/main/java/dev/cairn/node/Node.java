@@ -101,14 +101,15 @@ final class Node implements ManagedNode, AutoCloseable {
             new NodeMetrics(node).bind();
             node.history.start();
             stoppable.accept(node);
-            volume.leftOut().thenRunAsync(node::leave, task -> Thread.ofPlatform().name("cairn-stop").start(task));
+            volume.leftOut().thenApply(_ -> "this node is left out by a change of the volume's secret")
+                    .acceptEitherAsync(volume.devices().superseded(), node::leave, task -> Thread.ofPlatform().name("cairn-stop").start(task));
             try {
                 for (var mount : handover.mounts(config)) node.mount(mount.dir());
                 if (node.wanted != null) volume.awaitJoined();
                 if (volume.devices().servesDisks() && node.wanted != null) node.cluster.awaitDisks();
             } catch (CancellationException stopped) {
                 LOG.info(stopped.getMessage());
-                state.reportFailure(stopped.getMessage());
+                if (state.failure().isEmpty()) state.reportFailure(stopped.getMessage());
             }
             handover.finish();
             node.started.complete(null);
@@ -227,8 +228,7 @@ final class Node implements ManagedNode, AutoCloseable {
         }
     }
 
-    private void leave() {
-        var why = "this node is left out by a change of the volume's secret";
+    private void leave(String why) {
         LOG.warn("{}: unmounting and committing", why);
         try {
             state.reportFailure(why);

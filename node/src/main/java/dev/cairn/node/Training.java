@@ -15,6 +15,7 @@ import dev.cairn.node.layout.OwnedDevices;
 import dev.cairn.node.member.Founding;
 import dev.cairn.node.member.JoinToken;
 import dev.cairn.node.member.Joining;
+import dev.cairn.node.member.Permission;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.text.Bytes;
@@ -120,7 +121,8 @@ final class Training {
         try (Closeable _ = () -> first.close(false)) {
             first.register("training").mount().stop().toCompletableFuture().join();
             var token = ((OwnedDevices) first.devices()).inviter().invite(Duration.ofMinutes(5)).getToken();
-            new Joining(joiner, JoinToken.parse(token), freeAddress(), false).run(List.of(joiner.diskImage()), false);
+            var joining = new Joining(joiner, JoinToken.parse(token), freeAddress(), false);
+            joining.run(List.of(joiner.diskImage()), joining.checkPorts(), Permission.NONE);
             var second = open(joiner);
             try (Closeable _ = () -> second.close(false)) {
                 if (!mounts) {

@@ -241,7 +241,10 @@ public sealed class CopiesView permits PairView {
                     + named(unreadable(), one -> " (%s of %s)".formatted(Bytes.human(one.getUnreadableBytes()), row(one).getPath()))));
         }
         if (!out().isEmpty()) {
-            found.add(new Condition(Name.DEVICE_OUT, "out: " + named(out(), this::whyOut)));
+            boolean recovered = out().stream().anyMatch(one -> one.getDevice().hasRecoveredAt());
+            found.add(new Condition(Name.DEVICE_OUT, "out: " + named(out(), this::whyOut), !recovered ? Name.DEVICE_OUT.action
+                    : "the volume was recovered without that machine, so do not start its node as it was: let it join with a token of "
+                            + "'cairn invite DIR'; if the disk is dead, run 'cairn device remove NR DIR'"));
         }
         if (report.getUnderprotectedBytes() > 0) {
             found.add(tooFewCopies());

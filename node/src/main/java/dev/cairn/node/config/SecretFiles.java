@@ -53,6 +53,13 @@ public record SecretFiles(Path dir) {
         }
     }
 
+    /// For a machine that joins. It may return to a secret that a recovery here has replaced.
+    public void reinstate(VolumeSecret secret) throws IOException {
+        if (isFormer(secret)) {
+            write(FORMER, lines(FORMER).stream().filter(line -> !line.equals(secret.toString())).toList());
+        }
+    }
+
     /// Empty also when the file is of another volume, or damaged: the node has other sources for its secret.
     private Optional<VolumeSecret> stored(String name, long fsid) throws IOException {
         return lines(name).stream().findFirst().flatMap(VolumeSecret::parse).filter(secret -> secret.fsid() == fsid);

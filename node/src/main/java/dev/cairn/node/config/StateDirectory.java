@@ -66,6 +66,11 @@ public record StateDirectory(Path dir) {
         return dir.resolve("label");
     }
 
+    /// Exists from a refused `cairn recover` until the directory has its volume, so that `cairn up` makes no empty one meanwhile.
+    public Path pendingRecovery() {
+        return dir.resolve("recovery-pending");
+    }
+
     /// The one disk of a machine of a cluster that was given no device.
     public Path diskImage() {
         return dir.resolve("disk.img");

@@ -88,6 +88,11 @@ public abstract class NodeDevices implements AutoCloseable {
         return Optional.empty();
     }
 
+    /// Completes, with the reason, when another history of the volume has taken the place of this node's.
+    public CompletionStage<String> superseded() {
+        return new CompletableFuture<>();
+    }
+
     /// The node goes on without the slot that it has started with.
     public void slotLost(SlotDoor door) {}
 

@@ -11,6 +11,8 @@ import dev.cairn.link.DeviceService;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.node.member.Admission;
+import dev.cairn.node.member.HistoryFile;
+import dev.cairn.node.member.HistoryWatch;
 import dev.cairn.node.member.Inviter;
 import dev.cairn.node.member.MemberFile;
 import dev.cairn.node.member.OwnDisks;
@@ -40,6 +42,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.stream.Stream;
@@ -57,6 +60,7 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
     private final LabelFile labels;
     private final Member member;
     private final RemoteDisks remote;
+    private final HistoryWatch history;
     private final JournalDisks journal = new JournalDisks(directory(), () -> read().all().size());
     private final Optional<QuorumSlot> slot;
     private volatile Optional<Inviter> inviter = Optional.empty();
@@ -66,11 +70,18 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
         super(node, SecretKeeper.of(labels, node.state));
         this.labels = labels;
         var file = new MemberFile(node.state);
+        new HistoryFile(node.state).requireStartable(Set.of());
         file.requireAddress();
         member = file.read();
         slot = MemberFile.slot(member, read());
         MemberFile.requireFreePorts(member, slot);
         disks = OwnDisks.open(file, label(), node.identity, node.system(), gate -> watch(gate.name(), gate));
+        try {
+            history = new HistoryWatch(node.state, labels, disks, new ServerQuestion(node.system(), label().fsid()));
+        } catch (IOException | RuntimeException e) {
+            disks.close();
+            throw e;
+        }
         remote = new RemoteDisks(node.system(), label().fsid(), keyring());
     }
 
@@ -89,7 +100,7 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
         var settings = new ServerEntity.Settings(capacity(), this, journal, own.nr(), true, () -> {}, mount -> fence(mount.rid()));
         var server = node.takeSlot(settings, this, read());
         services.put(SecretKeeper.SERVICE, new SecretChange(secrets, labels, server, node.neighbours, own.nr(), node.identity.nodeId()));
-        var admission = new Admission(labels, keyring(), server, own, node.summaries);
+        var admission = new Admission(labels, keyring(), server, own, node.summaries, history);
         inviter = Optional.of(new Inviter(node.state, label().fsid(), keyring(), own, admission));
         server.removed().thenRun(() -> inviter = Optional.empty());
         return server;
@@ -98,9 +109,15 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
     @Override
     public Optional<SlotDoor> listen(ServerAccess server, LinkSettings links) throws IOException {
         var door = SlotDoor.open(MemberFile.link(member), server, DeviceService.ofOwned(disks::gate),
-                inviter.map(one -> links.inviting(one::settings)).orElse(links), node.neighbours);
+                links.inviting(id -> history.settings(id).or(() -> inviter.flatMap(one -> one.settings(id)))), node.neighbours);
         disks.startReporting();
+        history.start();
         return Optional.of(door);
+    }
+
+    @Override
+    public CompletionStage<String> superseded() {
+        return history.superseded();
     }
 
     @Override
@@ -200,6 +217,7 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
     @Override
     public List<Condition> conditions() {
         var conditions = new ArrayList<>(super.conditions());
+        conditions.addAll(history.conditions());
         disks.troubles().forEach(why -> conditions.add(new Condition(Condition.Name.DEVICE_ERROR, why,
                 "the node keeps trying the disk; if it is dead, 'cairn device list DIR' shows the number to replace or remove")));
         journal.trouble().ifPresent(why -> conditions.add(new Condition(Condition.Name.JOURNAL_UNPROTECTED, why)));
@@ -269,6 +287,7 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
 
     @Override
     public void close() {
+        history.close();
         remote.close();
         disks.close();
         labels.close();

@@ -3,11 +3,13 @@ package dev.cairn.node.member;
 import com.google.protobuf.ByteString;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeLabels;
+import dev.cairn.chunks.ChunkIo;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.JoinGranted;
 import dev.cairn.proto.JoinRequest;
+import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeSummary;
@@ -18,7 +20,7 @@ import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
 import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.quorum.access.ServerQuestion;
-import dev.cairn.quorum.server.persistence.StoredReplica;
+import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.slots.QuorumNode;
 import dev.cairn.quorum.state.SlotId;
 import java.io.IOException;
@@ -27,6 +29,7 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
@@ -38,7 +41,8 @@ import org.slf4j.LoggerFactory;
 ///
 /// The server's table of nodes says who is dead. A machine may have died a moment ago, so the join waits for that verdict unless the
 /// machine sends a heartbeat meanwhile.
-public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, QuorumSlot self, NodeSummaries summaries) {
+public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, QuorumSlot self, NodeSummaries summaries,
+        HistoryWatch history) {
     private static final Logger LOG = LoggerFactory.getLogger(Admission.class);
     /// The slots may have to elect a server, which then gives each of them a lease to be heard.
     private static final Duration SETTLED_WITHIN = Duration.ofSeconds(40);
@@ -50,14 +54,18 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
     PortsProbed probe(ProbePorts asked) {
         var slots = labels.label().slots().all();
         var links = new ArrayList<>(slots.stream().map(slot -> PortProbe.port(slot.address(), slot.linkPort())).toList());
+        var rule = history.known().map(HistoryRule::lagging);
         try {
-            devices().stream().filter(device -> !device.getOut() && !device.getLinkAddress().isEmpty())
+            var report = report();
+            rule = report.hasJournal() ? Optional.of(HistoryRule.of(report)) : rule;
+            devices(report).stream().filter(device -> !device.getOut() && !device.getLinkAddress().isEmpty())
                     .forEach(device -> links.add(PortProbe.port(device.getLinkAddress(), device.getLinkPort())));
         } catch (QuorumException e) {
             LOG.info("only the slots try the ports of {}: {}", asked.getAddress(), e.getMessage());
         }
-        return PortProbe.fromMembers(asked, new LinkSettings(labels.label().fsid(), keyring, Map.of()), links,
+        var probed = PortProbe.fromMembers(asked, new LinkSettings(labels.label().fsid(), keyring, Map.of()), links,
                 Stream.concat(slots.stream().flatMap(slot -> PortProbe.ports(slot).stream()), links.stream()).toList());
+        return rule.map(known -> probed.toBuilder().setJournal(known.journal()).build()).orElse(probed);
     }
 
     synchronized JoinGranted admit(JoinRequest asked) throws IOException {
@@ -98,8 +106,9 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
         var table = labels.label().slots();
         long waitedMillis = Duration.ofNanos(System.nanoTime() - askedNanos).toMillis();
         var heard = summaries.all().stream().filter(NodeSummaries::isCurrent).filter(one -> one.getAgeMillis() < waitedMillis).toList();
-        var devices = devices();
-        StoredReplica.requireNoneAhead(devices, asked.getJournalsList());
+        var report = report();
+        var devices = devices(report);
+        requireNoneAhead(HistoryRule.of(report), asked.getJournalsList());
         var brought = devices.stream().filter(device -> asked.getDisksList().contains(device.getUuid())).toList();
         for (var device : brought) {
             if (!device.getOut()) {
@@ -136,9 +145,22 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
         return new ServerQuestion(node.system(), labels.label().fsid());
     }
 
-    private List<VolumeDevice> devices() {
-        return server().manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN)
-                .getDevicesList().stream().map(CopiesReport.Device::getDevice).toList();
+    private CopiesReport report() {
+        return server().manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN);
+    }
+
+    private static List<VolumeDevice> devices(CopiesReport report) {
+        return report.getDevicesList().stream().map(CopiesReport.Device::getDevice).toList();
+    }
+
+    /// For a machine of version 0.4, which names no history. Its disks can be judged only if a recovery has missed them.
+    private static void requireNoneAhead(HistoryRule rule, List<JournalPoint> replicas) throws IOException {
+        for (var device : rule.journal().getDevicesList()) {
+            if (device.hasRecoveredAt() && rule.refused(replicas).stream().anyMatch(point -> point.getDisk().equals(device.getUuid()))) {
+                throw new IOException(ChunkIo.describe(device) + " has changes that the recovered volume lacks; install the cluster's "
+                        + "version of Cairn, and repeat this command to see both histories");
+            }
+        }
     }
 
     private static boolean isAt(VolumeDevice device, QuorumSlot slot) {

@@ -7,6 +7,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Disk;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotTable;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkClient;
@@ -17,15 +18,21 @@ import dev.cairn.node.config.VolumeSecret;
 import dev.cairn.node.stopped.DiskSet;
 import dev.cairn.node.stopped.StoppedVolume;
 import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.Member;
+import dev.cairn.proto.PortsProbed.Port;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.proto.VolumeHistory;
 import dev.cairn.quorum.access.NodeIdentity;
+import dev.cairn.quorum.history.HistoryRule;
+import dev.cairn.quorum.history.NewHistory;
 import dev.cairn.quorum.journal.DeviceLog;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.journal.JournalException;
-import dev.cairn.quorum.server.persistence.FirstState;
+import dev.cairn.quorum.server.persistence.DiskEvidence;
 import dev.cairn.quorum.server.persistence.RecordedState;
+import dev.cairn.quorum.server.persistence.RecoveryChoice;
 import dev.cairn.quorum.server.persistence.StoredReplica;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
@@ -35,12 +42,16 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BinaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -48,10 +59,6 @@ import java.util.stream.Stream;
 /// this machine's state directory.
 public final class ClusterDisks implements DiskSet {
     private static final Duration LINK_WITHIN = Duration.ofSeconds(15);
-    /// More events than one batch has, and fewer than a recovery skips.
-    private static final long BATCH_EVENTS_MAX = 1 << 16;
-    /// A replica lags by ten seconds at most, and the clocks of two machines may differ.
-    private static final Duration LAG_MAX = Duration.ofSeconds(30);
 
     private final StateDirectory home;
     private final MemberFile file;
@@ -59,11 +66,17 @@ public final class ClusterDisks implements DiskSet {
     private final List<String> warnings = new ArrayList<>();
     private final Map<InetSocketAddress, Optional<LinkClient>> servers = new HashMap<>();
     private final Map<ByteString, DistantDisk> distant = new HashMap<>();
-    private boolean slotIsAhead;
+    private final List<DiskEvidence> evidence = new ArrayList<>();
+    /// The link ports of running nodes that have another history. They write to none of these disks.
+    private final Set<Port> strangers = new HashSet<>();
+    private final Set<String> givenUp;
+    private Optional<StoredReplica> slot = Optional.empty();
+    private RecoveryChoice choice;
     private DeviceLabel label;
     private StoredReplica newest;
 
-    private ClusterDisks(StateDirectory home, GivenDisks local, DeviceLabel label) {
+    private ClusterDisks(StateDirectory home, GivenDisks local, DeviceLabel label, Set<String> givenUp) {
+        this.givenUp = givenUp;
         this.home = home;
         this.local = local;
         this.label = label;
@@ -75,7 +88,7 @@ public final class ClusterDisks implements DiskSet {
     /// @param home  need not exist if disks are given
     /// @param given beside those that the state directory names
     public static ClusterDisks open(StateDirectory home, List<Path> given, LocalDevice.Mode mode) throws IOException {
-        var disks = openLocal(home, given, mode);
+        var disks = openLocal(home, given, mode, Set.of(), mode == LocalDevice.Mode.READ_ONLY);
         try {
             disks.reachOthers();
             return disks;
@@ -86,15 +99,30 @@ public final class ClusterDisks implements DiskSet {
     }
 
     /// As [#open], without the other machines.
-    public static ClusterDisks openLocal(StateDirectory home, List<Path> given, LocalDevice.Mode mode) throws IOException {
+    ///
+    /// @param givenUp names of histories
+    public static ClusterDisks openToRecover(StateDirectory home, List<Path> given, Set<String> givenUp) throws IOException {
+        return openLocal(home, given, LocalDevice.Mode.READ_WRITE, givenUp, false);
+    }
+
+    static ClusterDisks openToServe(StateDirectory home) throws IOException {
+        return openLocal(home, List.of(), LocalDevice.Mode.READ_WRITE, Set.of(), true);
+    }
+
+    /// @param besideStrangers another history may run, so that files can be copied into it
+    private static ClusterDisks openLocal(StateDirectory home, List<Path> given, LocalDevice.Mode mode, Set<String> givenUp,
+            boolean besideStrangers) throws IOException {
         if (home.nodeAlive()) {
             throw new IOException("the node still runs; stop it first with 'cairn down --lazy --state STATE'");
         }
         var label = label(home, given);
-        var disks = new ClusterDisks(home, GivenDisks.open(given, label.fsid(), mode), label);
+        var disks = new ClusterDisks(home, GivenDisks.open(given, label.fsid(), mode), label, givenUp);
         try {
             disks.warnings.addAll(disks.local.addThoseOf(disks.file, mode));
             disks.readJournals();
+            if (besideStrangers) {
+                disks.findStrangers();
+            }
             disks.requireStopped();
             return disks;
         } catch (IOException | RuntimeException e) {
@@ -123,24 +151,21 @@ public final class ClusterDisks implements DiskSet {
     }
 
     private void readJournals() throws IOException {
-        for (var uuid : local.known()) {
-            local.replica(uuid, label.fsid()).ifPresent(this::consider);
-        }
+        evidence.addAll(local.evidence(label.fsid()));
         try {
             var heard = Files.exists(home.journal()) ? RecordedState.read(home.journal(), label.fsid()) : null;
-            if (heard != null) {
+            if (heard != null && !isLeftBehind(HistoryRule.of(heard))) {
                 // A slot's files have no times, but the generation of a disk is the time of a recent write.
                 long seconds = heard.chunks().devices().stream().mapToLong(VolumeDevice::getGeneration)
-                        .reduce((newest == null ? label.created() : newest.written()).getEpochSecond(), Math::max);
-                slotIsAhead = consider(new StoredReplica(heard, Instant.ofEpochSecond(seconds), false));
+                        .reduce(label.created().getEpochSecond(), Math::max);
+                var written = evidence.stream().flatMap(disk -> disk.replica().stream()).map(StoredReplica::written)
+                        .reduce(Instant.ofEpochSecond(seconds), BinaryOperator.maxBy(Comparator.naturalOrder()));
+                slot = Optional.of(new StoredReplica(heard, written, false));
             }
         } catch (JournalException e) {
             warnings.add("the journal in %s is left out: %s".formatted(home.journal(), e.getMessage()));
         }
-        if (newest == null) {
-            throw new IOException(("no journal of volume %s is on these disks or in %s; give all disks of a machine, or try another "
-                    + "machine. Version 0.3 kept it only in the slots' state directories").formatted(label.fsidText(), home.dir()));
-        }
+        choose();
         if (label.role() == Role.DATA) {
             label = label.ofVolume(newest.state().geometry().getDataBlocks());
         }
@@ -148,28 +173,60 @@ public final class ClusterDisks implements DiskSet {
                 .forEach(uuid -> warnings.add(local.path(uuid) + " is left out, because this journal does not have that disk"));
     }
 
-    /// The files of a deposed server's slot may end with a batch that never counted, so the term decides between close ones.
-    private boolean consider(StoredReplica replica) {
-        long events = newest == null ? Long.MAX_VALUE : replica.state().eventNr() - newest.state().eventNr();
-        long terms = Math.abs(events) < BATCH_EVENTS_MAX ? replica.state().term() - newest.state().term() : 0;
-        boolean isNewer = terms > 0 || (terms == 0 && events > 0);
-        newest = isNewer ? replica : newest;
-        return isNewer;
+    /// A machine that has joined another history keeps its former journal until its node starts.
+    private boolean isLeftBehind(HistoryRule journal) throws IOException {
+        var known = new HistoryFile(home).read();
+        return known.getGivenUpList().contains(journal.name()) && !journal.isOwn(known.getJournal().getEnd());
+    }
+
+    private void choose() throws IOException {
+        choice = new RecoveryChoice(evidence, slot, givenUp);
+        if (!choice.hasJournal()) {
+            throw new IOException(("no journal of volume %s is on these disks or in %s; give all disks of a machine, or try another "
+                    + "machine. Version 0.3 kept it only in the slots' state directories").formatted(label.fsidText(), home.dir()));
+        }
+        var rivals = choice.rivals();
+        if (!rivals.isEmpty()) {
+            throw new IOException(("volume %s has %s; nothing has been changed. Keep one history that has a journal here, and name "
+                    + "each other one in 'cairn recover --state STATE --give-up NAME DISK...', which loses its changes")
+                    .formatted(label.fsidText(), String.join(" and ", rivals.values())));
+        }
+        newest = choice.chosen();
+    }
+
+    private Stream<Port> answeringNodes() {
+        return recorded().filter(device -> !isLocal(device) && !device.getLinkAddress().isEmpty()).map(ClusterDisks::link).distinct()
+                .filter(link -> !strangers.contains(link) && StoppedVolume.listens(link.getAddress(), link.getPort()));
+    }
+
+    private static Port link(VolumeDevice device) {
+        return PortProbe.port(device.getLinkAddress(), device.getLinkPort());
+    }
+
+    private void findStrangers() {
+        var rule = HistoryRule.of(newest.state());
+        strangers.addAll(answeringNodes().filter(node -> !new HistoryLink(label).ask(node).stream().allMatch(rule::isOwn)).toList());
     }
 
     /// A newer journal may name further disks.
     private void reachOthers() throws IOException {
         var unknown = recorded().filter(device -> !isLocal(device) && !distant.containsKey(device.getUuid())).toList();
         for (var device : unknown) {
-            var disk = new DistantDisk(device, device.getLinkAddress().isEmpty() ? Optional.empty() : server(device));
+            var disk = new DistantDisk(device,
+                    device.getLinkAddress().isEmpty() || strangers.contains(link(device)) ? Optional.empty() : server(device));
             distant.put(device.getUuid(), disk);
             if (disk.answers()) {
-                StoredReplica.read(disk, JournalArea.ofDisk(disk.blocks() * disk.blockBytes()), label.fsid()).ifPresent(this::consider);
+                evidence.add(DiskEvidence.read(disk, device.getUuid(), areas(disk), label.fsid()));
             }
         }
         if (!unknown.isEmpty()) {
+            choose();
             reachOthers();
         }
+    }
+
+    private static List<JournalArea> areas(BlockDevice disk) {
+        return List.of(JournalArea.ofDisk(disk.blocks() * disk.blockBytes()));
     }
 
     private Optional<LinkClient> server(VolumeDevice device) throws IOException {
@@ -195,7 +252,7 @@ public final class ClusterDisks implements DiskSet {
 
     /// After a crash this slot may have commits that neither a replica nor the slot of the repairing machine has.
     void publishSlotsJournal() throws IOException {
-        if (slotIsAhead) {
+        if (slot.equals(Optional.of(newest)) && choice.stamps(newest.state()).isEmpty()) {
             writeReplicas(newest.state(), recorded().filter(device -> isLocal(device) && device.getJournalReady()).limit(1).toList());
         }
     }
@@ -229,7 +286,7 @@ public final class ClusterDisks implements DiskSet {
 
     @Override
     public ServerState state() {
-        outdated().ifPresent(why -> {
+        choice.outdated().ifPresent(why -> {
             throw new JournalException.Incomplete("the journal is of %s, but %s; 'cairn recover --state STATE' says how to go on"
                     .formatted(asOf(), why));
         });
@@ -267,14 +324,30 @@ public final class ClusterDisks implements DiskSet {
         for (var device : recorded().filter(this::isReached).toList()) {
             device(device).flush();
         }
-        var first = firstState(state);
+        var first = firstState(state, VolumeHistory.Cause.REPAIR);
         new Founding(home).refound(label, first, member());
         label = new Founding(home).label();
-        newest = new StoredReplica(first, Instant.now(), false);
+        stampAll(first);
+        evidence.clear();
+        slot = Optional.of(new StoredReplica(first, Instant.now(), false));
+        choose();
         long imagePairs = DeviceLog.pairsFor(first.snapshot().getSerializedSize());
         writeReplicas(first, recorded().filter(device -> isReached(device) && device.getJournalReady()
                 && JournalArea.of(device).quarterBlocks() >= imagePairs).toList());
         return whatIsLeft();
+    }
+
+    /// A repair has written to blocks that the former history takes for free ones.
+    private void stampAll(ServerState first) throws IOException {
+        var rule = HistoryRule.of(first);
+        var suspect = Stream.concat(choice.stamps(first).stream(), DiskEvidence.points(evidence).stream())
+                .filter(JournalPoint::getGivenUp).map(JournalPoint::getDisk).toList();
+        for (var disk : evidence) {
+            for (var device : recorded().filter(one -> one.getUuid().equals(disk.uuid())).toList()) {
+                disk.adopt(device(device), List.of(JournalArea.of(device)), rule,
+                        rule.firstStamp(disk.uuid(), suspect.contains(disk.uuid())));
+            }
+        }
     }
 
     @Override
@@ -293,16 +366,14 @@ public final class ClusterDisks implements DiskSet {
 
     @Override
     public void requireStopped() throws IOException {
-        var links = recorded().filter(device -> !isLocal(device) && !device.getLinkAddress().isEmpty())
-                .map(device -> Map.entry(device.getLinkAddress(), device.getLinkPort())).distinct().toList();
-        for (var link : links) {
-            if (StoppedVolume.listens(link.getKey(), link.getValue())) {
-                throw new IOException(("a node still answers at %s port %d; stop all nodes of the volume first. If the volume works there, "
-                        + "this machine only has to join again, with a token of 'cairn invite DIR'")
-                        .formatted(link.getKey(), link.getValue()));
-            }
+        var node = answeringNodes().findFirst();
+        if (node.isPresent()) {
+            throw new IOException(("a node still answers at %s port %d; stop all nodes of the volume first. If the volume works there, "
+                    + "this machine only has to join again, with a token of 'cairn invite DIR'")
+                    .formatted(node.get().getAddress(), node.get().getPort()));
         }
-        StoppedVolume.requireStopped(label, List.of());
+        StoppedVolume.requireSilent(new SlotTable(label.slots().version(), label.slots().all().stream()
+                .filter(other -> !strangers.contains(PortProbe.port(other.address(), other.linkPort()))).toList()));
     }
 
     @Override
@@ -326,41 +397,28 @@ public final class ClusterDisks implements DiskSet {
                 .map(device -> device.getHost() + ":" + device.getPath()).toList();
     }
 
-    /// What shows that the volume has come further than the journal. Blocks of its state may have been used again then.
-    public Optional<String> outdated() {
-        if (newest.damaged()) {
-            return Optional.of("both copies of a later part of the journal are damaged");
-        }
-        return recorded().filter(device -> generation(device) > device.getGeneration()).map(this::generation).max(Long::compare)
-                .map(Instant::ofEpochSecond).filter(asOf().plus(LAG_MAX)::isBefore).map(time -> "the disks were written until " + time);
+    public RecoveryChoice choice() {
+        return choice;
     }
 
-    private long generation(VolumeDevice device) {
-        return Math.max(device.getGeneration(), isLocal(device) ? local.disk(device.getUuid()).generation() : 0);
-    }
-
-    /// Makes this machine the only slot. The new secret keeps the former slots out. Only the state directory is written.
-    public void recover() throws IOException {
+    /// Makes this machine the only slot of a new history. The new secret keeps the former slots out. Only the state directory is
+    /// written, and the disks that have something which the new history lacks.
+    ///
+    /// @return the history's name
+    public String recover() throws IOException {
         home.create();
         label = label.withSecret(DeviceLabel.newSecret(), List.of());
-        new Founding(home).refound(label, firstState(newest.state()), member());
+        var first = firstState(newest.state(), VolumeHistory.Cause.RECOVERY);
+        new Founding(home).refound(label, first, member());
+        var rule = HistoryRule.of(first);
+        local.adopt(rule, choice.stamps(first));
+        return rule.name();
     }
 
-    private ServerState firstState(ServerState state) throws IOException {
-        var point = StoredReplica.point(newest.state());
-        var devices = new ArrayList<VolumeDevice>();
+    private ServerState firstState(ServerState state, VolumeHistory.Cause cause) throws IOException {
         try (var identity = NodeIdentity.take(home.dir())) {
-            for (var device : recorded().toList()) {
-                var next = device.toBuilder().setGeneration(generation(device));
-                if (isLocal(device)) {
-                    next.setNodeId(identity.nodeId()).clearRecoveredAt();
-                } else if (!isReached(device) && !device.hasRecoveredAt()) {
-                    next.setRecoveredAt(point);
-                }
-                devices.add(next.build());
-            }
+            return choice.firstState(state, NewHistory.hereAndNow(cause), identity.nodeId(), local.known()::contains);
         }
-        return FirstState.afterLoss(state, devices, Instant.now());
     }
 
     private Member.Builder member() throws IOException {

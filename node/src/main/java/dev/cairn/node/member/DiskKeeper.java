@@ -10,6 +10,7 @@ import dev.cairn.block.Disk;
 import dev.cairn.block.DiskActivity;
 import dev.cairn.block.DiskIdentity;
 import dev.cairn.block.DiskSearch;
+import dev.cairn.block.DiskStamp;
 import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
@@ -17,9 +18,12 @@ import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
+import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeDevice.Medium;
+import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.journal.JournalArea;
+import dev.cairn.quorum.server.persistence.DiskEvidence;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -72,6 +76,13 @@ final class DiskKeeper {
         private volatile long wantedGeneration;
         private volatile long gateVersion;
         private volatile String failure;
+        /// What the disk said when it was opened.
+        private volatile List<JournalPoint> points = List.of();
+        /// Nothing is written before the rule of histories has admitted the disk, at the node's start or at the server.
+        private volatile boolean admitted;
+        private volatile boolean refused;
+        private volatile Optional<JournalPoint> wantedStamp = Optional.empty();
+        private volatile boolean stamped;
         /// Guarded by the keeper.
         private long askedVersion;
         private volatile Optional<SlotMark> mark = Optional.empty();
@@ -182,6 +193,10 @@ final class DiskKeeper {
             var open = new Opening(disk, at, part.bytes());
             open.generation = disk.generation();
             open.mark = readMark(disk);
+            var stamp = DiskStamp.read(disk.device(), node.fsid).point();
+            stamp.ifPresent(disk::stampWith);
+            // Reading a replica takes a hard disk seconds, and a stamp is enough to refuse.
+            open.points = points(open, stamp.isEmpty());
             synchronized (this) {
                 gateShut = false;
                 opening = open;
@@ -195,6 +210,26 @@ final class DiskKeeper {
             disk.close();
             throw e;
         }
+    }
+
+    private List<JournalPoint> points(Opening open, boolean withReplica) {
+        return DiskEvidence.read(open.disk.device(), MemberFile.bytes(uuid),
+                withReplica ? List.of(JournalArea.ofDisk(open.endByte)) : List.of(), node.fsid).points();
+    }
+
+    /// Admits the disk if it is open, or returns the points that speak against that.
+    List<JournalPoint> judge(HistoryRule rule) {
+        var open = opening;
+        if (open == null) {
+            return List.of();
+        }
+        open.admitted = rule.refused(open.points).isEmpty();
+        return open.admitted ? List.of() : rule.refused(points(open, true));
+    }
+
+    /// The disk's points, if the server has refused it.
+    List<JournalPoint> refused() {
+        return Optional.ofNullable(opening).filter(open -> open.refused).map(open -> open.points).orElse(List.of());
     }
 
     private Optional<SlotMark> readMark(Disk disk) {
@@ -211,8 +246,13 @@ final class DiskKeeper {
         long probedNanos = System.nanoTime();
         long probes = 0;
         while (!worker.isClosed() && open.failure == null) {
+            if (!open.admitted) {
+                worker.pause(LOOK_AGAIN);
+                continue;
+            }
             probing = new DeviceHealth.Ongoing(open.path + ": a probe", System.nanoTime());
             try {
+                stampOnce(open);
                 followMark(open);
                 long wanted = Math.max(open.wantedGeneration, open.generation);
                 boolean due = System.nanoTime() - probedNanos > PROBE_EVERY.toNanos();
@@ -230,6 +270,21 @@ final class DiskKeeper {
             probing = null;
             worker.pause(LOOK_AGAIN);
         }
+    }
+
+    /// Within one history the stamp needs no flush of its own: no write counts before the disk's next flush.
+    private void stampOnce(Opening open) throws DeviceException {
+        var stamp = open.wantedStamp;
+        if (open.stamped || stamp.isEmpty()) {
+            return;
+        }
+        open.disk.requireGeneration(open.generation);
+        new DiskStamp(open.generation, stamp).write(open.disk.device(), node.fsid);
+        if (!stamp.get().getHistory().equals(open.points.getFirst().getHistory())) {
+            open.disk.device().flush();
+        }
+        open.stamped = true;
+        node.news.run();
     }
 
     /// The state directory may come back from a backup, and only the disks can show that.
@@ -346,6 +401,7 @@ final class DiskKeeper {
                 .setDevice(JournalArea.ofDisk(open.endByte).reserve(self.toBuilder()).setUuid(MemberFile.bytes(uuid))
                         .setPath(open.path.toString()).setFirstByte(Disk.FIRST_BYTE).setOpening(open.id).setGeneration(open.generation)
                         .setMedium(open.medium).setDrive(open.drive))
+                .addAllPoints(open.gateVersion == 0 ? open.points : List.of())
                 .setBusy(gate.health().isBusy(System.nanoTime()))
                 .setStalled(open.failure == null && Stream.concat(Stream.ofNullable(probing), gate.health().oldest().stream())
                         .allMatch(call -> call.lasts().compareTo(DEAD_AFTER) < 0))
@@ -358,7 +414,21 @@ final class DiskKeeper {
         if (open == null || gateShut || open.id != reported.getOpening()) {
             return;
         }
-        if (wanted.getStoreGeneration() && open.wantedGeneration <= reported.getGeneration()) {
+        open.refused = wanted.getRefused();
+        open.admitted = !wanted.getRefused();
+        boolean stores = wanted.getStoreGeneration() && open.wantedGeneration <= reported.getGeneration();
+        if (wanted.hasStamp() && (stores || open.wantedStamp.isEmpty())) {
+            open.disk.stampWith(wanted.getStamp());
+            open.wantedStamp = Optional.of(wanted.getStamp());
+        }
+        if (wanted.hasStamp() && !open.stamped && open.askedVersion == 0) {
+            // The gate stays closed until the disk says which history writes to it.
+            if (open.failure == null) {
+                worker.wake();
+            }
+            return;
+        }
+        if (stores) {
             // With a mere count, a disk that returns after an old image has stood in for it would look newer than that image.
             open.wantedGeneration = Math.max(reported.getGeneration() + 1, Instant.now().getEpochSecond());
         }

@@ -5,7 +5,6 @@ import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.ForwardingDevice;
-import dev.cairn.block.LocalDevice;
 import dev.cairn.link.DeviceService;
 import dev.cairn.link.LinkServer;
 import dev.cairn.maintenance.scrub.Scrubber;
@@ -16,7 +15,6 @@ import java.lang.foreign.MemorySegment;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -39,7 +37,7 @@ public final class DiskServer implements AutoCloseable {
     }
 
     public static DiskServer start(StateDirectory state, Consumer<String> say) throws IOException {
-        var started = new DiskServer(state, ClusterDisks.openLocal(state, List.of(), LocalDevice.Mode.READ_WRITE), say);
+        var started = new DiskServer(state, ClusterDisks.openToServe(state), say);
         try {
             started.listen();
             return started;
@@ -77,6 +75,7 @@ public final class DiskServer implements AutoCloseable {
             return;
         }
         try {
+            new HistoryFile(file.state()).change(known -> known.setSlotGivenUp(true));
             file.write(file.read().toBuilder().clearSlot().clearSlotSince());
             if (Files.exists(file.state().scrubReport())) {
                 Scrubber.forgetMetadataDamage(file.state().scrubReport());

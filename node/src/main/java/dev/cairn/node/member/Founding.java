@@ -12,23 +12,29 @@ import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.stopped.StoppedVolume;
-import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.Member;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.proto.VolumeHistory;
 import dev.cairn.quorum.access.NodeIdentity;
+import dev.cairn.quorum.history.HistoryRule;
+import dev.cairn.quorum.history.NewHistory;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.journal.JournalException;
+import dev.cairn.quorum.server.persistence.DiskEvidence;
 import dev.cairn.quorum.server.persistence.FirstState;
 import dev.cairn.quorum.server.persistence.RecordedState;
+import dev.cairn.quorum.server.persistence.RecoveryChoice;
 import dev.cairn.quorum.server.persistence.StoredReplica;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 
 /// Makes a stopped node the only slot of a cluster: of a new volume, of one that has a pair, or of one that has lost its other slots.
 /// Each way writes the journal's first state and the label, and the [MemberFile] last. Each can be interrupted and repeated.
@@ -144,17 +150,40 @@ public record Founding(StateDirectory state) {
         finish(member, label);
     }
 
-    /// Gives a stopped member more disks.
-    public void addDisks(List<Path> disks, boolean acceptLoss) throws IOException {
+    /// Holds a stopped member's disks and further ones against its history, and makes them all its own.
+    public void addDisks(List<Path> disks, Permission permission) throws IOException {
         var file = new MemberFile(state);
         var member = file.read().toBuilder();
-        try (var given = GivenDisks.open(disks, member.getFsid())) {
-            var journals = acceptLoss ? List.<JournalPoint>of() : given.journals(member.getFsid());
-            if (!journals.isEmpty() && member.hasSlot()) {
-                StoredReplica.requireNoneAhead(heard(label()).chunks().devices(), journals);
+        var history = new HistoryFile(state);
+        history.requireStartable(permission.consent().givenUp());
+        var rule = history.rule(label()).map(history::refreshed);
+        try (var all = GivenDisks.open(disks, member.getFsid())) {
+            // The node names the disks that cannot be opened.
+            var _ = all.addThoseOf(file, LocalDevice.Mode.READ_WRITE);
+            if (rule.isPresent()) {
+                admit(all, rule.get(), permission);
             }
-            include(member, given.label(label(), file));
-            file.write(member);
+            if (!permission.dryRun()) {
+                var known = history.without(permission.consent().givenUp());
+                history.change(_ -> known.toBuilder());
+                include(member, all.label(label(), file));
+                file.write(member);
+            }
+        }
+    }
+
+    private void admit(GivenDisks all, HistoryRule rule, Permission permission) throws IOException {
+        var own = new MemberFile(state).read().getDisksList().stream().filter(Member.Disk::getAdded)
+                .map(disk -> MemberFile.bytes(MemberFile.uuid(disk))).toList();
+        // No option takes the volume back to a backup of the state directory: its free blocks have files by now.
+        var verdict = rule.admit(DiskEvidence.points(all.evidence(rule.journal().getFsid())),
+                point -> permission.consent().givesUp(rule, point) && !(rule.isOwn(point) && own.contains(point.getDisk())));
+        if (!verdict.conflicts().isEmpty()) {
+            throw new HistoryFile(state).refusal(rule, verdict.conflicts());
+        }
+        permission.announce(rule, verdict);
+        if (!permission.dryRun()) {
+            all.adopt(rule, verdict.stamps());
         }
     }
 
@@ -165,13 +194,29 @@ public record Founding(StateDirectory state) {
         member.clearDisks().addAllDisks(kept).addAllDisks(disks);
     }
 
-    /// Gives the only slot another address.
-    public void move(QuorumSlot address) throws IOException {
+    /// Gives the only slot another address, and perhaps more disks.
+    public void move(QuorumSlot address, List<Path> more, Permission permission) throws IOException {
         var label = label();
         if (label.slots().all().size() > 1 || MemberFile.slot(new MemberFile(state).read(), label.slots()).isEmpty()) {
             throw new IOException("a machine of a cluster gets another address by joining again: add --join with a token from another one");
         }
-        refound(label, heard(label), new MemberFile(state).read().toBuilder().setAddress(address.address()).setPort(address.port()));
+        var heard = new StoredReplica(heard(label), Instant.now(), false);
+        addDisks(more, permission);
+        if (permission.dryRun()) {
+            return;
+        }
+        var file = new MemberFile(state);
+        try (var disks = GivenDisks.open(List.of(), label.fsid())) {
+            var _ = disks.addThoseOf(file, LocalDevice.Mode.READ_WRITE);
+            // A backup that is only seconds old passes the rule, and the new slot has no mark that would show it.
+            var newest = new RecoveryChoice(disks.evidence(label.fsid()).stream().filter(disk -> disk.replica()
+                    .filter(replica -> replica.state().term() == heard.state().term()).isPresent()).toList(), Optional.of(heard), Set.of())
+                    .chosen().state();
+            // A history that has never run keeps the name that its recovery has printed.
+            boolean hasRun = file.read().getDisksList().stream().anyMatch(Member.Disk::getAdded);
+            refound(label, hasRun ? NewHistory.hereAndNow(VolumeHistory.Cause.NEW_ADDRESS).begin(newest, newest) : newest,
+                    file.read().toBuilder().setAddress(address.address()).setPort(address.port()));
+        }
     }
 
     private ServerState heard(DeviceLabel label) throws IOException {
@@ -190,6 +235,7 @@ public record Founding(StateDirectory state) {
         var label = before.foundedBy(new QuorumSlot(member.getSlot(), member.getAddress(), member.getPort()));
         RecordedState.found(state.journal(), first);
         LabelFile.create(state.label(), label);
+        new HistoryFile(state).enter(HistoryRule.of(first), Set.of());
         // The journal that is left may be older than some of the disks.
         member.getDisksBuilderList().forEach(disk -> disk.setAdded(false));
         finish(member, label);

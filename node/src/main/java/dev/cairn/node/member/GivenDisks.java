@@ -9,22 +9,28 @@ import dev.cairn.block.DiskSearch;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.Member;
+import dev.cairn.quorum.history.HistoryRule;
+import dev.cairn.quorum.history.HistoryText;
 import dev.cairn.quorum.journal.JournalArea;
-import dev.cairn.quorum.server.persistence.StoredReplica;
+import dev.cairn.quorum.server.persistence.DiskEvidence;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.SequencedMap;
+import java.util.Set;
 import java.util.stream.LongStream;
 
 /// The disks that an operator has named. All are locked and checked before the first write to any of them.
 final class GivenDisks implements AutoCloseable {
     private final SequencedMap<Path, Disk> disks = new LinkedHashMap<>();
     private final Map<ByteString, Path> known = new LinkedHashMap<>();
+    /// Those that [#addThoseOf] has opened.
+    private final Set<Path> ofMember = new HashSet<>();
+    private final Map<ByteString, DiskEvidence> evidence = new LinkedHashMap<>();
 
     private GivenDisks() {}
 
@@ -75,7 +81,9 @@ final class GivenDisks implements AutoCloseable {
         for (var disk : member.getDisksList()) {
             try {
                 if (!known.containsKey(MemberFile.bytes(MemberFile.uuid(disk)))) {
-                    take(DiskSearch.locate(file.path(disk), MemberFile.uuid(disk), disk.getSerial()), member.getFsid(), mode);
+                    var path = DiskSearch.locate(file.path(disk), MemberFile.uuid(disk), disk.getSerial());
+                    take(path, member.getFsid(), mode);
+                    ofMember.add(path);
                 }
             } catch (DeviceInUseException e) {
                 throw e;
@@ -96,19 +104,35 @@ final class GivenDisks implements AutoCloseable {
     }
 
     /// While a disk grows, its replica is at the new end before the label says so.
-    Optional<StoredReplica> replica(ByteString uuid, long fsid) throws DeviceException {
-        var disk = disk(uuid);
-        return LongStream.of(disk.extend(), disk.identify().orElseThrow().bytes()).mapToObj(JournalArea::ofDisk).distinct()
-                .flatMap(area -> StoredReplica.read(disk.device(), area, fsid).stream()).findFirst();
+    private static List<JournalArea> areas(Disk disk) throws DeviceException {
+        return LongStream.of(disk.extend(), disk.part().bytes()).mapToObj(JournalArea::ofDisk).distinct().toList();
     }
 
-    /// How far the replicas of the journal reach.
-    List<JournalPoint> journals(long fsid) throws DeviceException {
-        var points = new ArrayList<JournalPoint>();
+    /// Each disk is read once.
+    List<DiskEvidence> evidence(long fsid) throws DeviceException {
         for (var uuid : known()) {
-            replica(uuid, fsid).ifPresent(replica -> points.add(StoredReplica.point(replica.state()).toBuilder().setDisk(uuid).build()));
+            if (!evidence.containsKey(uuid)) {
+                evidence.put(uuid, DiskEvidence.read(disk(uuid).device(), uuid, areas(disk(uuid)), fsid));
+            }
         }
-        return points;
+        return List.copyOf(evidence.values());
+    }
+
+    /// Fails if a disk has changes that the running volume lacks, and that the operator has not given up. Writes nothing.
+    HistoryRule.Verdict admit(HistoryRule rule, HistoryRule.Consent consent) throws IOException {
+        var verdict = rule.admit(DiskEvidence.points(evidence(rule.journal().getFsid())), consent);
+        if (!verdict.conflicts().isEmpty()) {
+            throw new IOException(new HistoryText(rule).refusal("the volume", verdict.conflicts()));
+        }
+        return verdict;
+    }
+
+    /// Writes the stamps of a verdict.
+    void adopt(HistoryRule rule, List<JournalPoint> stamps) throws DeviceException {
+        for (var stamp : stamps) {
+            var disk = disk(stamp.getDisk());
+            evidence.get(stamp.getDisk()).adopt(disk.device(), areas(disk), rule, stamp);
+        }
     }
 
     /// The uuids of those that carry a label of the volume already.
@@ -124,11 +148,13 @@ final class GivenDisks implements AutoCloseable {
         return disks.firstEntry().getValue();
     }
 
-    /// Labels the blank ones.
+    /// Returns the entries of the disks that the operator has named, and labels the blank ones among them.
     List<Member.Disk> label(DeviceLabel volume, MemberFile file) throws IOException {
         var entries = new ArrayList<Member.Disk>();
         for (var disk : disks.entrySet()) {
-            entries.add(file.entry(disk.getValue().label(volume).uuid(), disk.getKey()).build());
+            if (!ofMember.contains(disk.getKey())) {
+                entries.add(file.entry(disk.getValue().label(volume).uuid(), disk.getKey()).build());
+            }
         }
         return entries;
     }

@@ -13,6 +13,7 @@ import dev.cairn.linux.ProcFiles;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
+import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.Member;
 import dev.cairn.proto.Resized;
@@ -20,8 +21,8 @@ import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.journal.JournalArea;
-import dev.cairn.quorum.server.persistence.StoredReplica;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -119,6 +120,16 @@ public final class OwnDisks implements AutoCloseable {
         return MemberFile.bytes(MemberFile.uuid(disk));
     }
 
+    /// Admits the open disks, or returns the points that speak against that. The server judges the disks that open later.
+    List<JournalPoint> judge(HistoryRule rule) {
+        return member.getDisksList().stream().flatMap(disk -> keepers.get(key(disk)).judge(rule).stream()).toList();
+    }
+
+    /// The points of the disks that the server has refused.
+    List<JournalPoint> refused() {
+        return keepers.values().stream().flatMap(keeper -> keeper.refused().stream()).toList();
+    }
+
     /// To be called when other nodes can reach the disks.
     public void startReporting() {
         reporter.start();
@@ -184,7 +195,7 @@ public final class OwnDisks implements AutoCloseable {
         growLabels(devices);
         var next = member.toBuilder().clearDisks().clearReplacedDevices();
         for (var disk : member.getDisksList()) {
-            if (devices.containsKey(key(disk)) || !disk.getAdded()) {
+            if (!hasLeft(disk, devices.get(key(disk)))) {
                 next.addDisks(withPresentPath(disk).toBuilder().setAdded(devices.containsKey(key(disk))));
             }
         }
@@ -195,8 +206,10 @@ public final class OwnDisks implements AutoCloseable {
             file.write(next);
             member = next.build();
         }
-        before.getDisksList().stream().filter(disk -> disk.getAdded() && !devices.containsKey(key(disk))).forEach(disk -> {
-            LOG.warn("{} has been removed from the volume, and this node forgets it", file.path(disk));
+        var kept = member.getDisksList().stream().map(OwnDisks::key).toList();
+        before.getDisksList().stream().filter(disk -> !kept.contains(key(disk))).forEach(disk -> {
+            LOG.warn("{} has {}, and this node forgets it", file.path(disk),
+                    devices.containsKey(key(disk)) ? "moved to another machine" : "been removed from the volume");
             keepers.remove(key(disk)).close();
         });
         // The server counts on this node's disks only when they are in.
@@ -204,6 +217,12 @@ public final class OwnDisks implements AutoCloseable {
             server.manage(ManageCopies.newBuilder().addAllReplaced(member.getReplacedDevicesList()).build(), ANSWER_WITHIN);
             LOG.warn("devices {} of the machine that this one replaces count as lost until they return", member.getReplacedDevicesList());
         }
+    }
+
+    /// @param device null if the map lacks the disk
+    private boolean hasLeft(Member.Disk disk, VolumeDevice device) {
+        return device == null ? disk.getAdded()
+                : isIn(device) && !device.getNodeId().equals(self.getNodeId()) && keepers.get(key(disk)).failure().isPresent();
     }
 
     /// Has the volume use what this node's disks have gained. The server moves the journal's replicas first, and the labels follow.
@@ -282,7 +301,9 @@ public final class OwnDisks implements AutoCloseable {
                     throw new IOException(path
                             + ": has the label of a disk that the volume has already, so it is a copy; give another device");
                 }
-                StoredReplica.requireNoneAhead(devices.values(), given.journals(label.fsid()));
+                var journal = HistoryRule.of(server.manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN)).journal();
+                var rule = new HistoryRule(journal.toBuilder().setFsid(label.fsid()).build());
+                given.adopt(rule, given.admit(rule, HistoryRule.Consent.NONE).stamps());
                 disk = given.label(label, file).getFirst();
             }
             var next = member.toBuilder().addDisks(disk);
@@ -320,6 +341,10 @@ public final class OwnDisks implements AutoCloseable {
                 var out = uuids.stream().filter(uuid -> !isIn(devices.get(uuid))).findFirst().map(keepers::get);
                 if (out.isEmpty()) {
                     return;
+                }
+                if (!out.get().refused().isEmpty()) {
+                    throw new IOException(out.get().gate.name() + ": has changes that the volume lacks, and is not written; "
+                            + "'cairn status --state STATE' shows both histories");
                 }
                 if (out.get().failure().isPresent()) {
                     throw new IOException(out.get().failure().get());

@@ -35,6 +35,9 @@ public record Condition(Name name, String what, String action) {
         SLOTS_MISSING(Severity.CRITICAL, "start the missing nodes, or repair the network to them; the volume then continues by itself"),
         /// The slots refuse this node's secret.
         SECRET_REFUSED(Severity.CRITICAL, "give this node the volume's present secret; it then continues by itself"),
+        /// A disk or a machine has another history of the volume.
+        HISTORY_CONFLICT(Severity.CRITICAL, "keep one history. Stop the other one's machines, copy out their files with "
+                + "'cairn up --rescue --state STATE DIR', and let them join with a token of 'cairn invite DIR'"),
         /// This node's slot was removed or replaced.
         SLOT_REMOVED(Severity.WARNING, "the mount keeps working; the next start ends this warning, and takes no quorum_slot_nr"),
         /// Each fsync fails.
@@ -44,7 +47,8 @@ public record Condition(Name name, String what, String action) {
                 + "'cairn scrub status DIR' lists the files: restore or delete them, check the disk, and run 'cairn scrub start DIR'"),
         /// A bad metadata block has cost files.
         METADATA_DAMAGED(Severity.CRITICAL, "all other files work; check the disk, then run 'cairn down --state STATE' (on every machine), "
-                + "'cairn check --repair --state STATE' and 'cairn up --state STATE DIR'"),
+                + "'cairn check --repair --state STATE' and 'cairn up --state STATE DIR'. A cluster's other machines run "
+                + "'cairn check --serve --state STATE' during the repair, and join again after it"),
         /// Offline files need a missing or damaged object.
         COPY_DAMAGED(Severity.CRITICAL, "'cairn tier status DIR' names the files: put their objects back, or start an agent of another tier that has them"),
         /// A device failed within 5 minutes (30 s in a cluster), or lost metadata was met.

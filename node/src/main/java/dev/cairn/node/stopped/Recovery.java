@@ -7,10 +7,16 @@ import dev.cairn.block.LabelProof;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.config.NodeConfig;
+import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.RecoveredVolume;
+import dev.cairn.proto.VolumeHistory;
+import dev.cairn.quorum.history.HistoryRule;
+import dev.cairn.quorum.history.HistoryText;
+import dev.cairn.quorum.history.NewHistory;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.journal.JournalNotes;
 import dev.cairn.quorum.journal.LogScan;
+import dev.cairn.quorum.server.persistence.PairStamps;
 import dev.cairn.quorum.server.persistence.RecordedState;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
@@ -19,30 +25,29 @@ import java.util.List;
 
 /// Makes a stopped volume start again when it has lost a label, its slots' files, or the end of its journal. Every step can be
 /// interrupted and repeated.
-public final class Recovery {
-    private Recovery() {}
-
+///
+/// @param dryRun the devices are only read
+public record Recovery(NodeConfig.Devices volume, HistoryRule.Consent consent, boolean dryRun) {
     /// Rebuilds a lost label on the operator's word, and does nothing else.
-    public static RecoveredVolume label(NodeConfig.Devices volume) throws IOException {
-        try (var devices = open(volume, LabelProof.NONE_NEEDED)) {
+    public RecoveredVolume label() throws IOException {
+        try (var devices = open(LabelProof.NONE_NEEDED)) {
             return report(devices).build();
         }
     }
 
-    /// @param journals   the directories of this machine's slots; they need not exist
-    /// @param acceptLoss go on with a journal that is older than the devices
-    public static RecoveredVolume run(NodeConfig.Devices volume, List<Path> journals, boolean acceptLoss) throws IOException {
-        try (var devices = open(volume, provedBy(new ContentProof(journals)))) {
+    /// @param journals the directories of this machine's slots; they need not exist
+    public RecoveredVolume run(List<Path> journals) throws IOException {
+        try (var devices = open(provedBy(new ContentProof(journals)))) {
             var label = devices.label();
             var report = report(devices);
             // Nothing else is known to be wrong, and new journals for all slots are no small step.
-            if (devices.labelLost().isPresent() && !acceptLoss) {
+            if (devices.labelLost().isPresent() && consent.equals(HistoryRule.Consent.NONE)) {
                 return report.build();
             }
             if (label.slots().isShared()) {
-                ofSlots(devices, journals, acceptLoss, report);
+                ofSlots(devices, journals, report);
             } else if (label.journalBorn()) {
-                ofOnlySlot(devices, journals, acceptLoss, report);
+                ofOnlySlot(devices, journals, report);
             }
             return report.build();
         } catch (JournalException e) {
@@ -50,51 +55,62 @@ public final class Recovery {
         }
     }
 
-    private static void ofSlots(VolumeDevices devices, List<Path> journals, boolean acceptLoss, RecoveredVolume.Builder report)
-            throws IOException {
+    private void ofSlots(VolumeDevices devices, List<Path> journals, RecoveredVolume.Builder report) throws IOException {
         if (devices.label().format() < Formats.V4) {
             throw new IOException(("the volume has format %d, whose journal is only in the slots' state directories; start the "
                     + "slots, and do what their status says").formatted(devices.label().format()));
         }
         if (devices.label().journalBorn()) {
-            RecordedState.replace(devices.metadata(), devices.data(), whatIsLeft(devices, journals, true, acceptLoss, report));
-            // Slots that have forgotten their votes must not form a group with one that remembers, so all of them become new slots.
-            devices.refoundSlots();
-            report.setJournalReplaced(true);
+            var state = whatIsLeft(devices, journals, true, report.setJournalReplaced(true));
+            if (!dryRun) {
+                beginHistory(devices, state, report);
+                // Slots that have forgotten their votes must not form a group with one that remembers, so all of them become new slots.
+                devices.refoundSlots();
+            }
         }
     }
 
-    private static void ofOnlySlot(VolumeDevices devices, List<Path> journals, boolean acceptLoss, RecoveredVolume.Builder report)
-            throws IOException {
+    private void ofOnlySlot(VolumeDevices devices, List<Path> journals, RecoveredVolume.Builder report) throws IOException {
         // The files of an only slot end where the volume was upgraded.
         boolean filesSuffice = devices.label().format() < Formats.V4;
-        var state = whatIsLeft(devices, journals, filesSuffice, acceptLoss, report);
+        var state = whatIsLeft(devices, journals, filesSuffice, report);
         report.setJournalReplaced(report.getLossAccepted());
-        if (!report.getLossAccepted()) {
+        if (!report.getLossAccepted() || dryRun) {
             return;
         }
         if (filesSuffice) {
             JournalNotes.writeMark(devices.metadata(), devices.label().fsid(), state.eventNr());
             devices.metadata().flush();
         } else {
-            RecordedState.replace(devices.metadata(), devices.data(), state);
+            beginHistory(devices, state, report);
         }
     }
 
+    private static void beginHistory(VolumeDevices devices, ServerState state, RecoveredVolume.Builder report) throws IOException {
+        var first = NewHistory.hereAndNow(VolumeHistory.Cause.RECOVERY).begin(state, state);
+        RecordedState.replace(devices.metadata(), devices.data(), first);
+        report.setHistory(HistoryRule.of(first).name());
+    }
+
     /// Notes in the report from when the state is, and whether it lacks something.
-    private static ServerState whatIsLeft(VolumeDevices devices, List<Path> journals, boolean filesSuffice, boolean acceptLoss,
-            RecoveredVolume.Builder report) throws IOException {
+    private ServerState whatIsLeft(VolumeDevices devices, List<Path> journals, boolean filesSuffice, RecoveredVolume.Builder report)
+            throws IOException {
         var label = devices.label();
         var state = RecordedState.readWhatIsLeft(label, devices.metadata(), devices.data(), journals);
         var scan = LogScan.of(devices.metadata(), devices.data(), label.fsid());
         boolean incomplete = state == null || state.eventNr() < scan.durableEventNr() || (!filesSuffice && scan.newest().isEmpty());
-        if (state == null || (incomplete && !acceptLoss)) {
+        var refused = state == null ? List.<JournalPoint>of() : new PairStamps(devices.metadata(), devices.data()).refusedBy(state);
+        if (state == null || (incomplete && !consent.acceptLoss())
+                || !HistoryRule.of(state).admit(refused, consent).conflicts().isEmpty()) {
             // This names what is missing.
             RecordedState.read(label, devices.metadata(), devices.data(), journals);
             throw new IOException("the volume's journal is incomplete; 'cairn check META DATA' says why");
         }
         scan.newest().ifPresent(newest -> report.setAsOfSeconds(newest.written().getEpochSecond()));
-        report.setLossAccepted(incomplete);
+        if (!refused.isEmpty()) {
+            report.addGivenUp(new HistoryText(HistoryRule.of(state)).others(refused));
+        }
+        report.setLossAccepted(incomplete || !refused.isEmpty());
         return state;
     }
 
@@ -109,13 +125,13 @@ public final class Recovery {
         };
     }
 
-    private static VolumeDevices open(NodeConfig.Devices volume, LabelProof proof) throws IOException {
+    private VolumeDevices open(LabelProof proof) throws IOException {
         StoppedVolume.requireSilent(StoppedVolume.label(volume).slots());
-        return VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_WRITE, proof);
+        return VolumeDevices.open(volume.meta(), volume.data(), dryRun ? LocalDevice.Mode.READ_ONLY : LocalDevice.Mode.READ_WRITE, proof);
     }
 
-    private static RecoveredVolume.Builder report(VolumeDevices devices) {
-        return RecoveredVolume.newBuilder().setFsid(devices.label().fsidText())
+    private RecoveredVolume.Builder report(VolumeDevices devices) {
+        return RecoveredVolume.newBuilder().setFsid(devices.label().fsidText()).setDryRun(dryRun)
                 .setLabelRebuilt(devices.labelLost().map(LocalDevice::name).orElse(""));
     }
 }

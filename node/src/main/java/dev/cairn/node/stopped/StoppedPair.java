@@ -4,6 +4,8 @@ import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.chunks.ChunkIo;
+import dev.cairn.proto.VolumeHistory;
+import dev.cairn.quorum.history.NewHistory;
 import dev.cairn.quorum.server.persistence.RecordedState;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
@@ -53,7 +55,7 @@ public record StoppedPair(VolumeDevices files, List<Path> journals) implements D
 
     @Override
     public ServerState replace(ServerState state) throws IOException {
-        RecordedState.replace(files.metadata(), files.data(), state);
+        RecordedState.replace(files.metadata(), files.data(), NewHistory.hereAndNow(VolumeHistory.Cause.REPAIR).begin(state(), state));
         return RecordedState.read(files.metadata(), files.data(), label().fsid());
     }
 

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.history;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.JournalSummary;
 import dev.cairn.proto.VolumeDevice;
@@ -25,6 +26,10 @@ public record HistoryRule(JournalSummary journal) {
     /// @param acceptLoss give up what the journal's ancestors have done after it has left them
     public record Consent(Set<String> givenUp, boolean acceptLoss) {
         public static final Consent NONE = new Consent(Set.of(), false);
+
+        public boolean givesUp(HistoryRule rule, JournalPoint point) {
+            return givenUp.contains(rule.name(point)) || (acceptLoss && rule.isInLineage(point));
+        }
     }
 
     /// @param conflicts the command must change nothing unless this is empty
@@ -34,6 +39,12 @@ public record HistoryRule(JournalSummary journal) {
 
     public static HistoryRule of(ServerState state) {
         return new HistoryRule(JournalPoints.summary(state).build());
+    }
+
+    /// A server of version 0.4 tells no lineage, and counts as one of the first history.
+    public static HistoryRule of(CopiesReport report) {
+        return new HistoryRule(report.getJournal().toBuilder().setLags(!report.hasJournal())
+                .addAllDevices(report.getDevicesList().stream().map(CopiesReport.Device::getDevice).toList()).build());
     }
 
     /// For the journal of one slot among several. A disk of the same history may be ahead of it, and is left to the server.
@@ -138,7 +149,7 @@ public record HistoryRule(JournalSummary journal) {
 
     /// Decides on all disks that a command brings into the volume.
     public Verdict admit(List<JournalPoint> points, Consent consent) {
-        return admit(points, point -> consent.givenUp.contains(name(point)) || (consent.acceptLoss && isInLineage(point)));
+        return admit(points, point -> consent.givesUp(this, point));
     }
 
     public Verdict admit(List<JournalPoint> points, Predicate<JournalPoint> isGivenUp) {

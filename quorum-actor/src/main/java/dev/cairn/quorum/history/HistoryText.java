@@ -37,6 +37,13 @@ public record HistoryText(HistoryRule rule) {
         return "%s has %s, but the disks have %s".formatted(holder, own(refused), others(refused));
     }
 
+    /// Why a command stops, and how to go on with either side.
+    public String refusal(String holder, List<JournalPoint> refused) {
+        return conflict(holder, refused) + ". No disk has been changed. To keep what the disks have, start the node that had them last, "
+                + "or stop all nodes and run 'cairn recover --state STATE DISK...'. To lose it, give the disks to "
+                + "'cairn up --state STATE --device PATH DIR' or to a join, with " + giveUp(refused);
+    }
+
     /// The options that give up the histories of the points.
     public String giveUp(List<JournalPoint> points) {
         return points.stream().map(rule::name).distinct().map(name -> "--give-up " + name).collect(Collectors.joining(" "));

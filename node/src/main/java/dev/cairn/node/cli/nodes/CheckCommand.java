@@ -43,6 +43,9 @@ final class CheckCommand extends StateCommand.Printing {
     @Option(names = {"-y", "--yes"}, description = "With --repair: repair without asking.")
     boolean yes;
 
+    @Option(names = "--dry-run", description = "With --repair: show the report, and neither ask nor repair, even with --yes.")
+    boolean dryRun;
+
     @Option(names = "--without-tiers", description = "With --repair: do not read the catalogues in the tiers' buckets.")
     boolean withoutTiers;
 
@@ -110,7 +113,7 @@ final class CheckCommand extends StateCommand.Printing {
     }
 
     private void serve() throws IOException {
-        if (repair || json || !where.isEmpty()) throw usage("--serve takes only --state");
+        if (repair || dryRun || json || !where.isEmpty()) throw usage("--serve takes only --state");
         if (!new MemberFile(state()).exists()) throw new CommandFailure("--serve is for a machine of a cluster with disks of its own; give its --state");
         LogSetup.level(NodeConfig.LogLevel.ERROR);
         try (var server = DiskServer.start(state(), progress()::warn)) {

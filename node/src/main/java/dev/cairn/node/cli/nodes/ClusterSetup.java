@@ -4,6 +4,7 @@ import dev.cairn.block.Disk;
 import dev.cairn.block.Formats;
 import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.admin.StoppedUpgrade;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.config.Advice;
@@ -15,8 +16,10 @@ import dev.cairn.node.member.Founding;
 import dev.cairn.node.member.JoinToken;
 import dev.cairn.node.member.Joining;
 import dev.cairn.node.member.MemberFile;
+import dev.cairn.node.member.Permission;
 import dev.cairn.node.stopped.StoppedVolume;
 import dev.cairn.proto.Member;
+import dev.cairn.quorum.history.HistoryRule;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.nio.file.Files;
@@ -25,6 +28,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.function.Consumer;
 
 /// What `cairn up` does before it starts the node of a cluster's machine. A repeat of a finished command changes nothing.
@@ -58,6 +62,9 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
             configure(before, dir);
         }
         if (listen.isEmpty()) {
+            if (file.exists()) {
+                changeStopped(file.read());
+            }
             return;
         }
         // What goes wrong is the command's one line; links and devices would log it as well.
@@ -75,6 +82,33 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         configure(before, dir);
     }
 
+    /// Makes the checks of [#run] that need no change, and says what that would do.
+    String rehearse() throws IOException {
+        LogSetup.level(NodeConfig.LogLevel.ERROR);
+        var file = new MemberFile(state);
+        if (file.exists()) {
+            change(file.read());
+        } else if (token.isPresent() && state.exists()) {
+            throw new CommandFailure("there is a volume in %s already; join with another --state".formatted(state.dir()));
+        } else if (token.isPresent()) {
+            join(disks, joining().checkPorts());
+        } else if (!state.exists()) {
+            listen.ifPresent(ClusterSetup::requireFree);
+            Founding.check(VolumeFormat.randomFsid(), disks);
+            return Files.exists(state.metaImage()) ? "start the volume in " + state.dir()
+                    : "make a new, empty volume " + (disks.isEmpty() ? "in " + state.dir() : "on " + disks);
+        } else if (listen.isPresent()) {
+            checkConversion(PairNames.locate(NodeConfig.load(state.config())).volume().pair());
+            return "turn the volume in %s into a cluster, which cannot be undone".formatted(state.dir());
+        }
+        return token.map(known -> "join volume %016x".formatted(known.fsid())).orElse("start the volume in " + state.dir());
+    }
+
+    private Permission permission() {
+        return new Permission(new HistoryRule.Consent(Set.copyOf(up.givenUp), up.acceptLoss), up.dryRun.wanted,
+                what -> say(up.advice().complete(what)));
+    }
+
     private void configure(Optional<NodeConfig> before, Path dir) throws IOException {
         if (before.isEmpty() || !(before.get().volume() instanceof NodeConfig.Owned)) {
             state.configure(before.orElseGet(() -> NewVolume.configuration(state, dir)).asMember());
@@ -86,10 +120,10 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
             throw new CommandFailure("%s has lost its configuration; run 'cairn up --state STATE DIR' first".formatted(state.metaImage()));
         }
         requireFree(listen.orElseThrow());
-        checkPorts();
+        var cluster = token.isPresent() ? Optional.of(joining().checkPorts()) : Optional.<HistoryRule>empty();
         var own = disks.isEmpty() && !up.witness ? List.of(new NewVolume(up.environment(), state).disk(up.metaSize, up.dataSize)) : disks;
-        if (token.isPresent()) {
-            join(own);
+        if (cluster.isPresent()) {
+            join(own, cluster.get());
             return;
         }
         new Founding(state).create(listen.get(), own,
@@ -97,24 +131,18 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         say("made a volume on " + String.join(", ", own.stream().map(Path::toString).toList()));
     }
 
-    private void checkPorts() throws IOException {
-        if (token.isPresent()) {
-            joining().checkPorts();
-        }
-    }
-
     private Joining joining() {
         return new Joining(state, token.orElseThrow(), listen.orElseThrow(), up.witness);
     }
 
-    private void join(List<Path> own) throws IOException {
-        var granted = joining().run(own, up.acceptLoss);
-        say("joined volume %016x %s%s".formatted(token.get().fsid(), granted.hasSlot() ? "with slot " + granted.getSlot()
-                : "without a slot",
-                granted.getReplacedSlot().isEmpty() ? "" : ", in the place of " + granted.getReplacedSlot()));
+    private void join(List<Path> own, HistoryRule cluster) throws IOException {
+        joining().run(own, cluster, permission()).ifPresent(granted -> say("joined volume %016x %s%s".formatted(token.orElseThrow().fsid(),
+                granted.hasSlot() ? "with slot " + granted.getSlot() : "without a slot",
+                granted.getReplacedSlot().isEmpty() ? "" : ", in the place of " + granted.getReplacedSlot())));
     }
 
-    private void convert(NodeConfig.Devices pair) throws IOException {
+    /// @return the disks beside the pair
+    private List<Path> checkConversion(NodeConfig.Devices pair) throws IOException {
         if (up.metaSize != null || up.dataSize != null) {
             throw up.usage("there is a volume in " + state.dir() + " already: --meta-size and --data-size are for new ones");
         }
@@ -125,6 +153,11 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         }
         Founding.check(running.isPresent() ? state.secret().fsid() : StoppedVolume.label(pair).fsid(), more);
         requireOwn(listen.orElseThrow());
+        return more;
+    }
+
+    private void convert(NodeConfig.Devices pair) throws IOException {
+        var more = checkConversion(pair);
         stopNode();
         requireFree(listen.get());
         Relocation.settle(state.config(), up);
@@ -135,45 +168,65 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         }
         var founding = new Founding(state);
         founding.convert(pair, listen.get());
-        founding.addDisks(more, up.acceptLoss);
+        founding.addDisks(more, permission());
         state.origin().ifPresent(origin -> up.progress().warn("%s describes the volume as it was; let its service run 'cairn node %s'"
                 .formatted(origin, Advice.quote(state.config()))));
         state.setOrigin(Optional.empty());
         say("%s and %s are disks of a cluster now".formatted(pair.meta(), pair.data()));
     }
 
+    private List<Path> furtherDisks(Member member) {
+        var file = new MemberFile(state);
+        return disks.stream().filter(disk -> member.getDisksList().stream().noneMatch(own -> Disk.areSame(file.path(own), disk))).toList();
+    }
+
+    private boolean moves(Member member) {
+        return listen.filter(address -> !MemberFile.address(member).hostAndPort().equals(address.hostAndPort())).isPresent();
+    }
+
     private void change(Member member) throws IOException {
         var file = new MemberFile(state);
-        var more = disks.stream().filter(disk -> member.getDisksList().stream().noneMatch(own -> Disk.areSame(file.path(own), disk)))
-                .toList();
-        var address = listen.orElseThrow();
-        boolean moves = !MemberFile.address(member).hostAndPort().equals(address.hostAndPort());
+        var more = furtherDisks(member);
         if (token.isPresent() && token.get().fsid() != member.getFsid()) {
             throw new CommandFailure("%s belongs to volume %016x, and the token to %016x; join with another --state"
                     .formatted(state.dir(), member.getFsid(), token.get().fsid()));
         }
-        if (token.isPresent() && (token.get().id() != member.getInvitation() || moves)) {
+        if (token.isPresent() && (token.get().id() != member.getInvitation() || moves(member))) {
+            var address = listen.orElseThrow();
             Founding.check(member.getFsid(), more);
             requireOwn(address);
-            checkPorts();
+            var cluster = joining().checkPorts();
+            joining().checkRunningNode(cluster, permission());
+            if (state.nodeAlive() && up.dryRun.wanted) {
+                say("would restart the node; its disks can be checked only while it is stopped");
+                return;
+            }
             stopNode();
             requireFree(address);
             // A machine that was replaced has forgotten its sparse file, and nobody has ever named that with --device.
             boolean takesImage = disks.isEmpty() && !up.witness && file.read().getDisksCount() == 0 && Files.exists(state.diskImage());
-            join(takesImage ? List.of(state.diskImage()) : more);
-            return;
+            join(takesImage ? List.of(state.diskImage()) : more, cluster);
+        } else {
+            changeStopped(member);
         }
+    }
+
+    private void changeStopped(Member member) throws IOException {
+        var more = furtherDisks(member);
+        boolean moves = moves(member);
         if (state.nodeAlive() && (moves || !more.isEmpty())) {
             throw new CommandFailure(moves ? "the node runs at %s; stop it first with 'cairn down --state STATE'"
                     .formatted(MemberFile.address(member).hostAndPort())
                     : "the node runs without %s; 'cairn device --help' says how to add it".formatted(more.getFirst()));
         }
+        boolean givesUp = !up.givenUp.isEmpty() || up.acceptLoss;
         if (moves) {
-            requireFree(address);
-            new Founding(state).move(address);
-        }
-        if (!more.isEmpty()) {
-            new Founding(state).addDisks(more, up.acceptLoss);
+            requireFree(listen.orElseThrow());
+            new Founding(state).move(listen.get(), more, permission());
+        } else if (!state.nodeAlive() && (!more.isEmpty() || givesUp || up.dryRun.wanted)) {
+            new Founding(state).addDisks(more, permission());
+        } else if (!up.givenUp.isEmpty() && token.isEmpty()) {
+            say("the node runs, so --give-up changes nothing");
         }
     }
 

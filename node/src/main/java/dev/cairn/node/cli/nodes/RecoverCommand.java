@@ -3,8 +3,8 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Disk;
 import dev.cairn.block.Formats;
-import dev.cairn.block.LocalDevice;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.LogSetup;
 import dev.cairn.node.config.NodeConfig;
@@ -13,11 +13,15 @@ import dev.cairn.node.member.MemberFile;
 import dev.cairn.node.stopped.Recovery;
 import dev.cairn.node.stopped.StoppedVolume;
 import dev.cairn.proto.RecoveredVolume;
+import dev.cairn.quorum.history.HistoryRule;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
+import java.util.Set;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -32,6 +36,13 @@ final class RecoverCommand extends StateCommand.Printing {
     @Option(names = "--accept-loss",
             description = "Go on with a journal that is old or has lost its end. Later changes are lost, and older files may be damaged.")
     boolean acceptLoss;
+
+    @Option(names = "--give-up", paramLabel = "NAME",
+            description = "Lose the changes of this history of the volume, which a refusal has named; may be repeated.")
+    List<String> givenUp = List.of();
+
+    @Mixin
+    DryRun dryRun = new DryRun();
 
     @Option(names = "--force-label",
             description = "Rebuild a lost label although nothing on the device shows that it belongs to the volume, and do nothing else.")
@@ -50,60 +61,107 @@ final class RecoverCommand extends StateCommand.Printing {
         var disks = where.stream().map(environment()::absolute).toList();
         if (disks.isEmpty() ? new MemberFile(state()).exists()
                 : disks.size() > 2 || disks.stream().anyMatch(disk -> Disk.labelAt(disk).isPresent())) {
-            recoverCluster(disks);
+            try {
+                recoverCluster(disks);
+            } catch (IOException | CommandFailure e) {
+                notePending(e);
+                throw e;
+            }
             return;
         }
         var devices = volume(where).pair();
         var label = StoppedVolume.label(devices);
-        var recovered = forceLabel ? Recovery.label(devices) : Recovery.run(devices, journals(label.fsidText()), acceptLoss);
+        var recovery = new Recovery(devices, new HistoryRule.Consent(Set.copyOf(givenUp), acceptLoss), dryRun.wanted);
+        var recovered = forceLabel ? recovery.label() : recovery.run(journals(label.fsidText()));
         if (json) {
             json(recovered);
+        } else if (dryRun.wanted) {
+            printPlan(recovered);
         } else {
+            recovered.getGivenUpList().forEach(history -> print("gave up %s", history));
             print(recovered, label);
         }
+    }
+
+    /// The operator expects the volume in this state directory, so `up` must not make an empty one there.
+    private void notePending(Exception refusal) {
+        try {
+            if (!dryRun.wanted && !state().exists() && !new MemberFile(state()).exists() && !Files.exists(state().metaImage())) {
+                state().create();
+                Files.writeString(state().pendingRecovery(), refusal.getMessage() + "\n");
+            }
+        } catch (IOException e) {
+            refusal.addSuppressed(e);
+        }
+    }
+
+    private void printPlan(RecoveredVolume plan) {
+        plan.getGivenUpList().forEach(history -> print("would give up %s", history));
+        if (!plan.getLabelRebuilt().isEmpty()) {
+            print("would rebuild the label of %s", plan.getLabelRebuilt());
+        }
+        print("volume %s would %s; nothing has been changed", plan.getFsid(), !plan.getJournalReplaced() ? "keep its journal"
+                : "begin a new history"
+                        + (plan.getAsOfSeconds() == 0 ? "" : " as it was at " + Instant.ofEpochSecond(plan.getAsOfSeconds()))
+                        + (plan.getLossAccepted() ? ", without any later changes" : ""));
     }
 
     private void recoverCluster(List<Path> given) throws IOException {
         if (forceLabel) {
             throw usage("--force-label is for the two devices of mkfs");
         }
-        try (var disks = ClusterDisks.openLocal(state(), given, LocalDevice.Mode.READ_WRITE)) {
+        try (var disks = ClusterDisks.openToRecover(state(), given, Set.copyOf(givenUp))) {
             disks.warnings().forEach(progress()::warn);
-            var outdated = disks.outdated();
-            var found = "this machine has volume %s as it was at %s%s".formatted(disks.label().fsidText(),
-                    disks.asOf(), outdated.map(why -> ", but " + why).orElse(""));
-            if (!acceptLoss && (outdated.isPresent() || !disks.absent().isEmpty())) {
+            var choice = disks.choice();
+            var outdated = choice.outdated();
+            var found = "this machine has %s of volume %s up to event %d, as it was at %s%s".formatted(choice.describe(),
+                    disks.label().fsidText(), choice.chosen().state().eventNr(), disks.asOf(),
+                    outdated.map(why -> ", but " + why).orElse(""));
+            if (!acceptLoss && choice.needsAcceptedLoss()) {
                 var absent = disks.absent().isEmpty() ? "" : ", and " + String.join(", ", disks.absent()) + " may have a later state";
                 throw new CommandFailure(found + absent + "; nothing has been changed. Run this command on each machine that is left, "
-                        + "and repeat it with --accept-loss on the one with the latest time");
+                        + "and repeat it with --accept-loss on the one with the highest event of the history that you keep");
             }
             if (!json) {
                 print("%s", found);
                 environment().out().flush();
             }
-            disks.recover();
-            if (!state().exists()) {
-                state().configure(NewVolume.configuration(state(), Path.of("/")).withMounts(List.of()).asMember());
+            if (choice.mayLackLastCommits()) {
+                progress().warn("not all nodes had stopped in this state, so it may lack what was fsynced in the ten seconds after it");
             }
+            var history = dryRun.wanted ? "" : recover(disks);
             var recovered = RecoveredVolume.newBuilder().setFsid(disks.label().fsidText()).setAsOfSeconds(disks.asOf().getEpochSecond())
                     .addAllAbsentDisks(disks.absent()).setJournalOutdated(outdated.isPresent()).setJournalReplaced(true)
-                    .setLossAccepted(acceptLoss).build();
+                    .setLossAccepted(acceptLoss).setHistory(history).addAllGivenUp(choice.losses()).setDryRun(dryRun.wanted).build();
             if (json) {
                 json(recovered);
+            } else if (dryRun.wanted) {
+                printPlan(recovered);
             } else {
                 printNextSteps(recovered);
             }
         }
     }
 
+    private String recover(ClusterDisks disks) throws IOException {
+        disks.choice().losses().forEach(history -> progress().warn("giving up " + history));
+        var history = disks.recover();
+        if (!state().exists()) {
+            state().configure(NewVolume.configuration(state(), Path.of("/")).withMounts(List.of()).asMember());
+        }
+        return history;
+    }
+
     private void printNextSteps(RecoveredVolume recovered) throws IOException {
-        print("the volume goes on from there, with this machine's slot as the only one, and a new secret");
+        print("the volume goes on from there as history %s, with this machine's slot as the only one, and a new secret",
+                recovered.getHistory());
+        print("keep the volume's former nodes from starting as they were, also at boot");
         advise("start it with 'cairn up --state STATE --listen %s DIR'",
                 Advice.quote(MemberFile.address(new MemberFile(state()).read()).hostAndPort()));
         if (recovered.getAbsentDisksCount() > 0) {
             advise("let each other machine join with a token of 'cairn invite DIR', and a --device for each of its disks");
         }
-        if (recovered.getJournalOutdated() || recovered.getAbsentDisksCount() > 0) {
+        if (recovered.getJournalOutdated() || recovered.getAbsentDisksCount() > 0 || recovered.getGivenUpCount() > 0) {
             advise("later changes are lost, if there were any: afterwards run 'cairn check DIR' and 'cairn scrub start DIR'");
         }
     }

@@ -38,8 +38,8 @@ final class RepairRun {
         // A damaged block is a line of the report; the parts below would warn of it as well.
         LogSetup.level(NodeConfig.LogLevel.ERROR);
         NodeConfig.Volume volume = command.volume(command.where);
-        CheckReport report = run(volume, command.yes, null);
-        if (report.getProblemCount() > 0 && !command.json && isConfirmed()) {
+        CheckReport report = run(volume, command.yes && !command.dryRun, null);
+        if (report.getProblemCount() > 0 && !command.json && !command.dryRun && isConfirmed()) {
             report = run(volume, true, report);
         }
         if (command.json) {

@@ -5,6 +5,7 @@ import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.member.HistoryFile;
 import dev.cairn.node.status.Condition;
 import dev.cairn.proto.NodeReport;
 import java.io.IOException;
@@ -48,7 +49,7 @@ final class StatusCommand extends StateCommand.Printing {
     private void look(StateDirectory state, int codeIfStopped) {
         var running = state.exists() ? state.running().orElse(null) : null;
         if (running == null) {
-            problem(state, new Condition(Condition.Name.NOT_RUNNING, whyNotRunning(state), howToStart(state)), codeIfStopped);
+            problem(state, whyStopped(state), codeIfStopped);
             return;
         }
         try {
@@ -60,6 +61,15 @@ final class StatusCommand extends StateCommand.Printing {
             problem(state, new Condition(Condition.Name.NOT_ANSWERING,
                     "the node with pid " + running.pid() + " does not answer at " + running.http() + " (" + e.getMessage() + ")",
                     state.isRestarting() ? NodeProcess.DURING_RESTART : Condition.Name.NOT_ANSWERING.action), Cairn.FAILED);
+        }
+    }
+
+    private static Condition whyStopped(StateDirectory state) {
+        try {
+            return new HistoryFile(state).obstacle()
+                    .orElseGet(() -> new Condition(Condition.Name.NOT_RUNNING, whyNotRunning(state), howToStart(state)));
+        } catch (IOException e) {
+            return new Condition(Condition.Name.NOT_RUNNING, e.getMessage(), howToStart(state));
         }
     }
 

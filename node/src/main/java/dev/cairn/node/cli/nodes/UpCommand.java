@@ -6,6 +6,7 @@ import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
@@ -29,6 +30,7 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -56,6 +58,13 @@ final class UpCommand extends StateCommand {
 
     @Option(names = "--accept-loss", description = "With --listen: take disks although they have changes that a recovery has missed.")
     boolean acceptLoss;
+
+    @Option(names = "--give-up", paramLabel = "NAME",
+            description = "Lose the changes of this history of the volume, which a refusal has named; may be repeated.")
+    List<String> givenUp = List.of();
+
+    @Mixin
+    DryRun dryRun = new DryRun();
 
     @Option(names = "--meta-size", paramLabel = "SIZE",
             description = "Room for a new volume's metadata; its file holds two copies. Default: 1/16 of the free space, at most 64G.")
@@ -111,6 +120,7 @@ final class UpCommand extends StateCommand {
         var cluster = cluster(state);
         if (atBoot && notAtBoot) throw usage("--at-boot and --no-at-boot exclude each other");
         if (rescue && (atBoot || notAtBoot)) throw usage("--rescue goes with neither --at-boot nor --no-at-boot");
+        if (rescue && (dryRun.wanted || !givenUp.isEmpty())) throw usage("--rescue changes nothing, and takes neither --dry-run nor --give-up");
         var boot = new BootSetup(this);
         if (atBoot) boot.requirePossible();
         if (rescue) {
@@ -118,6 +128,11 @@ final class UpCommand extends StateCommand {
             return;
         }
         if (!state.exists()) former.checkNewVolume(dir, state);
+        if (!state.exists() && token == null && Files.exists(state.pendingRecovery()))
+            throw new CommandFailure(("a recovery into %s has not been finished, so this would make a new, empty volume. Repeat "
+                    + "'cairn recover --state STATE DISK...', or join; for a new volume, delete %s").formatted(state.dir(), state.pendingRecovery()));
+        if (dryRun.wanted) print("would %s, and mount it at %s", cluster.rehearse(), dir);
+        if (dryRun.stops(this)) return;
         start(state, dir, cluster);
         report(state, dir);
         boot.hint().ifPresent(hint -> print("at boot    %s", hint));

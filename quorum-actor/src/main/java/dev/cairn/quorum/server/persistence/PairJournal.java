@@ -36,6 +36,7 @@ abstract sealed class PairJournal implements TermJournal permits ExclusiveJourna
     private long idleTicks;
     private long markedEventNr;
     private boolean markFails;
+    private boolean stampIsDue = true;
 
     PairJournal(JournalDevices node, JournalDevices.OfTerm devices, long fsid, boolean shared) {
         this.node = node;
@@ -47,7 +48,11 @@ abstract sealed class PairJournal implements TermJournal permits ExclusiveJourna
     @Override
     public ServerState recover(ServerState recovered, int format, boolean born) {
         var choice = new JournalChoice(fsid, devices.metadata().name(), format, shared, born);
-        return attempt(() -> choice.complete(recovered, choice.needsDevices() ? scan() : LogScan.nothing()));
+        return stamps().admit(attempt(() -> choice.complete(recovered, choice.needsDevices() ? scan() : LogScan.nothing())));
+    }
+
+    private PairStamps stamps() {
+        return new PairStamps(devices.metadata(), devices.data());
     }
 
     private LogScan scan() throws DeviceException {
@@ -107,6 +112,8 @@ abstract sealed class PairJournal implements TermJournal permits ExclusiveJourna
     /// so the server goes on without it.
     final void mark(ServerState state, List<ServerEvent> batch, boolean tick) {
         long eventNr = journal == null ? state.eventNr() : journal.durableEventNr();
+        // The server must not wait for the data device while mounts work, so only its start and the last farewell are stamped.
+        stampIsDue |= state.mounts().isEmpty() && batch.stream().anyMatch(ServerEvent::hasMountGone);
         if (eventNr == markedEventNr || (!tick && (batch.isEmpty() || batch.stream().anyMatch(ServerEvent::hasLogRecorded)))) {
             return;
         }
@@ -114,6 +121,10 @@ abstract sealed class PairJournal implements TermJournal permits ExclusiveJourna
             JournalNotes.writeMark(devices.metadata(), fsid, eventNr);
             markedEventNr = eventNr;
             markFails = false;
+            if (stampIsDue && journal != null) {
+                stampIsDue = false;
+                stamps().write(state, eventNr);
+            }
         } catch (DeviceException e) {
             if (!markFails) {
                 LOG.warn("the server cannot note the journal's progress: {}", e.getMessage());

@@ -80,7 +80,7 @@ public final class RecordedState {
             throw new JournalException.Incomplete(
                     "no journal of this volume was found on this machine; --state names the directory that its node had");
         }
-        var state = choice.complete(fromFiles, scan);
+        var state = new PairStamps(metadata, data).admit(choice.complete(fromFiles, scan));
         return state.initialized() ? state : null;
     }
 
@@ -94,7 +94,7 @@ public final class RecordedState {
         var scan = LogScan.of(metadata, data, label.fsid());
         var state = choice.best(newestIn(journalDirectories, choice, scan, true), scan);
         if (!state.initialized()) return null;
-        if (state.eventNr() >= scan.durableEventNr()) return state;
+        if (state.eventNr() >= scan.durableEventNr() && new PairStamps(metadata, data).refusedBy(state).isEmpty()) return state;
         return skipLostNames(state);
     }
 
@@ -138,7 +138,9 @@ public final class RecordedState {
         metadata.flush();
         write(metadata, data, scan, next);
         JournalNotes.writeMark(metadata, fsid, next.eventNr());
+        new PairStamps(metadata, data).write(next, next.eventNr());
         metadata.flush();
+        data.flush();
     }
 
     /// The step of an upgrade to format 4 before the labels change. It writes only to free blocks and to notes that older formats do
