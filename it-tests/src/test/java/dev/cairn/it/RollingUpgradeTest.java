@@ -40,8 +40,13 @@ class RollingUpgradeTest {
         roll(Release.V0_3, "copies");
     }
 
+    @Test
+    void copiesFromVersion04KeepTheirMounts() throws IOException {
+        roll(Release.V0_4, "copies");
+    }
+
     private static void roll(Release from, String layout) throws IOException {
-        boolean goesBack = from == Release.V0_3 || Boolean.getBoolean("cairn.long");
-        UpgradeTest.play("rolling", from.launcher(), from.format, layout, goesBack, Scratch.freePort());
+        boolean goesBack = from.format == 4 || Boolean.getBoolean("cairn.long");
+        UpgradeTest.play("rolling", from.launcher(), from.format, layout, goesBack, from == Release.V0_4, Scratch.freePort());
     }
 }

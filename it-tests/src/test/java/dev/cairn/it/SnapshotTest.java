@@ -75,6 +75,7 @@ class SnapshotTest extends OnTwoMounts {
             shell(inside + "seq 100000 >file; touch empty-{1..2000}; sync file").orFail();
             cairn(volume.mount, "snapshot", "schedule", "--monthly", "2").orFail();
             Scratch.await(LIMIT, "a scheduled snapshot", () -> cairn(volume.mount, "snapshot", "list").out().contains("monthly-"));
+            assertThat(cairn(volume.mount, "snapshot", "schedule", "--dry-run", "--monthly", "0").out()).contains("deleting monthly-");
             shell(inside + "rm empty-*; seq 5 100000 >file; sync file").orFail();
             volume.kill(volume.pid());
             volume.up();

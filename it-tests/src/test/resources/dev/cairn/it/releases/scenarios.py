@@ -1,7 +1,7 @@
 """What operators do with the volumes and nodes of earlier releases: scenarios.py LAUNCHER SCRATCH SCENARIO [ARGUMENT...]
 
 The caller limits the time, and ends the nodes and mounts below SCRATCH."""
-import concurrent.futures, contextlib, errno, gzip, json, os, shutil, signal, stat, subprocess, sys, threading, time
+import concurrent.futures, contextlib, errno, fcntl, gzip, json, os, re, shutil, signal, stat, subprocess, sys, threading, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 NEW = [sys.argv[1]]
@@ -358,8 +358,19 @@ def found_cluster(launcher, port):
         run(*launcher, 'up', '--state', f'state{slot}', '--listen', f'127.0.36.{slot + 1}:{port}', '--data-size', '512M', *join, f'm{slot}')
 
 
-def rolling(old_launcher, old_format, layout, goes_back, port):
+def install(launcher):
+    """Replaces the files of the one installation as a package manager does: running nodes keep the former ones."""
+    os.makedirs('installed', exist_ok=True)
+    jars = (os.path.join(os.path.dirname(launcher), place, 'cairn-node.jar') for place in ('.', 'node/target'))
+    for source in launcher, next(filter(os.path.exists, jars)):
+        os.rename(shutil.copy(source, 'installed/next'), 'installed/' + os.path.basename(source))
+    return os.path.abspath('installed/cairn')
+
+
+def rolling(old_launcher, old_format, layout, goes_back, keeps_mounts, port):
     old, old_format, copies = ['env', '-u', 'CAIRN_JAR', old_launcher], int(old_format), layout == 'copies'
+    if keeps_mounts == 'true':
+        old[-1] = install(old_launcher)
     if copies:
         found_cluster(old, port)
     else:
@@ -383,7 +394,21 @@ def rolling(old_launcher, old_format, layout, goes_back, port):
         for writer in writers:
             writer.longest = 0
 
-    def restart(slot, launcher):
+    def hand_over(slot, launcher):
+        """The machine's writer goes on, and an open file keeps its lock."""
+        install(old_launcher if launcher is old else os.environ['LAUNCHER'])
+        version = re.search(r'\d+\.\d+\.\d+', run(*launcher, '--version'))[0]
+        with step(f'slot {slot} to version {version}'), open(f'm{slot}/held', 'wb', buffering=0) as held:
+            fcntl.flock(held, fcntl.LOCK_EX)
+            held.write(b'before ')
+            said = cairn('restart', f'm{slot}')
+            assert f'version {version};' in said and 'stayed mounted' in said, said
+            held.write(b'after')
+            with open(f'm{(slot + 1) % 3}/held') as elsewhere:
+                fails(errno.EWOULDBLOCK, fcntl.flock, elsewhere, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                same(elsewhere.read(), 'before after')
+
+    def stop_and_start(slot, launcher):
         with step(f'slot {slot} to the {"old" if launcher is old else "new"} version'), writers[slot].turn:
             if copies:
                 cairn('down', '--state', f'state{slot}')
@@ -393,6 +418,7 @@ def rolling(old_launcher, old_format, layout, goes_back, port):
                 mount_slot(launcher, slot)
             until('all slots', lambda: healthy(slot), pause=3)
 
+    restart = hand_over if keeps_mounts == 'true' else stop_and_start
     with step('all old'):
         until('all slots', lambda: healthy(0), pause=3)
         if old_format == 2:

@@ -104,7 +104,7 @@ if cairn('usage --json m'):
 if 'CAIRN_JSON' not in os.environ and cairn('snapshot create --json then m'):
     for command in ('snapshot list m', 'snapshot schedule --daily 0 m', 'snapshot delete then m', 'sum m/file', 'scrub start --wait m',
                     'scrub status m', 'scrub stop m', 'search-xattrs cairn.srch.found -p m', 'bench -n 10 -m 1 -r 1 m', 'audit m/file', 'copies m',
-                    'device list m'):
+                    'device list m', 'scrub schedule m'):
         cairn(command + ' --json')
     until(lambda: '"last_scrub"' in fetch('GET /status')[1])
 

@@ -543,6 +543,9 @@ class PlacementTest {
                 volume.plan();
                 volume.runJob();
                 volume.verify();
+                if (i % 2 == 0) {
+                    volume.order(ManageCopies.newBuilder().addCancel(device.getNr()));
+                }
                 continue;
             }
             volume.settle();
