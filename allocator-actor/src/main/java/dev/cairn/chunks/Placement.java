@@ -177,16 +177,16 @@ public final class Placement {
         return Math.max(shareBytes / Role.METADATA.blockBytes(), 3 * pools.metadataUsedBlocks());
     }
 
-    /// Whether the piece has data on a lost device that may return, and none on a device that an operator removes.
-    private boolean yieldsToWriters(Piece piece) {
+    /// Whether the piece is for data, and has a copy on a lost device that may return, and none on one that an operator removes.
+    private boolean awaitsReturn(Piece piece) {
         var copies = piece.chunk.copies();
-        return !piece.free && piece.chunk.space() == Role.DATA && copies.stream().anyMatch(this::isLost)
+        return piece.chunk.space() == Role.DATA && copies.stream().anyMatch(this::isLost)
                 && copies.stream().noneMatch(copy -> leavesMap(map.device(copy.device())));
     }
 
     /// What was written since the device went out is not deferred, because the device has no copy of it to bring back.
     private boolean isDeferred(Piece piece) {
-        return defersRebuild && yieldsToWriters(piece)
+        return defersRebuild && !piece.free && awaitsReturn(piece)
                 && piece.chunk.copies().stream().anyMatch(copy -> isLost(copy) && !map.missesAny(copy, piece.chunk.blocks()));
     }
 
@@ -196,7 +196,7 @@ public final class Placement {
 
     private Step step() {
         long rebuildShortfallBytes = 0;
-        if (pieces.stream().anyMatch(this::yieldsToWriters)) {
+        if (pieces.stream().anyMatch(this::awaitsReturn)) {
             defersRebuild = shortfallBytes() > 0;
             rebuildShortfallBytes = shortfallBytes(neededBytes(Role.DATA) + spares.reserveForWriters(spread.dataCapacityBytes()));
         }
@@ -339,14 +339,15 @@ public final class Placement {
         var kept = best(piece.chunk);
         piece.rebuilt = !piece.free && piece.chunk.copies().stream().anyMatch(this::isLost);
         boolean waits = false;
-        boolean takesReserve = !piece.spare && !yieldsToWriters(piece);
+        // If the other machines are full, writers have only such pieces, so these keep their places even with too few copies.
+        boolean mayGo = piece.spare && !((piece.reserved || defersRebuild) && awaitsReturn(piece) && !kept.isEmpty());
         int wanted = spread.copies(space) - (isDeferred(piece) ? 1 : 0);
         while (kept.size() < wanted) {
             var taken = takenBy(space, kept);
             var domain = room.domains().stream().filter(one -> !taken.contains(one) && one.freeUnits > 0)
                     .max(Comparator.comparingLong(Domain::projectedUnits));
             if (domain.isEmpty()) {
-                waits = !allIn || ((!piece.spare || piece.reserved) && reclaim(taken, Room.units(piece.chunk), takesReserve));
+                waits = !allIn || (!mayGo && reclaim(taken, Room.units(piece.chunk), other -> mayDisplace(piece, other)));
                 break;
             }
             var device = room.deviceIn(domain.get(), Room.units(piece.chunk), kept.stream().map(Copy::device).toList());
@@ -360,12 +361,16 @@ public final class Placement {
         lacksRoom |= !enough && !waits && !piece.spare;
         if (piece.free && enough && kept.stream().anyMatch(copy -> map.isIn(copy) && !map.missesAny(copy, piece.chunk.blocks()))) {
             set(piece, piece.chunk.copies().stream().filter(kept::contains).toList(), List.of());
-        } else if (piece.spare && !enough && !waits) {
+        } else if (mayGo && !enough && !waits) {
             set(piece, List.of(), List.of());
         } else {
             abandon(piece);
             set(piece, piece.chunk.copies(), leaving(piece, kept, enough));
         }
+    }
+
+    private boolean mayDisplace(Piece piece, Piece spare) {
+        return piece.spare ? !isRegular(spare.chunk) : !spare.reserved || !awaitsReturn(piece);
     }
 
     /// The domains that cannot take another copy. A copy that is out has no room of its own, so its domain is found by name.
@@ -424,11 +429,11 @@ public final class Placement {
     /// Has spare chunks give up their places in one of the other domains, for the next step.
     ///
     /// @return false when there are none
-    private boolean reclaim(Set<Domain> taken, long units, boolean takesReserve) {
-        var found = room.domains().stream().filter(domain -> !taken.contains(domain) && spares.canReclaim(domain, takesReserve))
+    private boolean reclaim(Set<Domain> taken, long units, Predicate<Piece> allowed) {
+        var found = room.domains().stream().filter(domain -> !taken.contains(domain) && spares.canReclaim(domain, allowed))
                 .max(Comparator.<Domain>comparingLong(domain -> domain.droppedUnits).thenComparingInt(domain -> spares.in(domain).size()));
         found.ifPresent(domain -> {
-            while (domain.droppedUnits < units && spares.has(domain, takesReserve)) {
+            while (domain.droppedUnits < units && spares.has(domain, allowed)) {
                 set(spares.in(domain).removeFirst(), List.of(), List.of());
             }
             domain.droppedUnits = Math.max(0, domain.droppedUnits - units);
@@ -478,12 +483,12 @@ public final class Placement {
         for (long left = lacking - addresses.givenBlocks; left > 0 && !isFull(); left -= chunkUnits) {
             var taken = new HashSet<>(room.domains().stream().filter(domain -> !doubles && domain.freeUnits > 0).toList());
             // A place that is given up in vain would go to data again, and so on for ever.
-            long able = room.domains().stream().filter(domain -> taken.contains(domain) || spares.canReclaim(domain, true)).count();
+            long able = room.domains().stream().filter(domain -> taken.contains(domain) || spares.canReclaim(domain, _ -> true)).count();
             if (able < (doubles ? 1 : copies)) {
                 break;
             }
             for (int i = taken.size(); i < copies; i++) {
-                reclaim(doubles ? new HashSet<>() : taken, chunkUnits, true);
+                reclaim(doubles ? new HashSet<>() : taken, chunkUnits, _ -> true);
             }
         }
         return addresses.end;

@@ -79,13 +79,13 @@ final class Spares {
                         .forEach(copy -> in(room.domain(copy)).add(piece)));
     }
 
-    boolean canReclaim(Domain domain, boolean takesReserve) {
-        return domain.droppedUnits > 0 || has(domain, takesReserve);
+    boolean canReclaim(Domain domain, Predicate<Piece> allowed) {
+        return domain.droppedUnits > 0 || has(domain, allowed);
     }
 
-    boolean has(Domain domain, boolean takesReserve) {
+    boolean has(Domain domain, Predicate<Piece> allowed) {
         var next = in(domain).peekFirst();
-        return next != null && (takesReserve || !next.reserved);
+        return next != null && allowed.test(next);
     }
 
     Deque<Piece> in(Domain domain) {

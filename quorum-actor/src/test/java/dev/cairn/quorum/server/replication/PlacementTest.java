@@ -27,6 +27,7 @@ import java.util.stream.Collectors;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -157,6 +158,29 @@ class PlacementTest {
         var volume = withoutOneMachine(full);
         assertThat(freeBytesWithTwoCopies(volume)).isGreaterThanOrEqualTo(32 * MIB);
         assertThat(volume.report().getRebuildShortfallBytes() > 0).isEqualTo(volume.report().getUnderprotectedBytes() > 0);
+        volume.setOut(3, false);
+        volume.settle();
+        assertThat(volume.report().getLacksRoom()).isFalse();
+        assertAtItsBest(volume, -1);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, 16", "0.1, 700"})
+    void writers_keep_room_with_one_copy_if_one_of_the_remaining_machines_is_full(double ofTheRest, long freeMib) {
+        var volume = cluster("b", "c");
+        var pools = volume.state.pools();
+        // An only writer fills its own machine first.
+        for (var chunk : volume.map.chunks(Role.DATA).stream().filter(one -> one.isOn(0)).toList()) {
+            pools.grant(HolderId.mount(PlacedVolume.RID), List.of(), List.of(chunk.blocks()));
+            pools.useData(HolderId.mount(PlacedVolume.RID), chunk.blocks());
+        }
+        volume.fill(ofTheRest);
+        volume.setOut(3, true);
+        waitForRebuild(volume);
+        volume.settle();
+        assertThat(pools.dataFree().blocks() * Role.DATA.blockBytes()).isGreaterThanOrEqualTo(freeMib * MIB);
+        volume.fill(0.5);
+        volume.settle();
         volume.setOut(3, false);
         volume.settle();
         assertThat(volume.report().getLacksRoom()).isFalse();
