@@ -52,24 +52,24 @@ class ClusterDashboardTest {
                             .extracting(alert -> alert.getString("metric.volume")).containsExactly(dashboard.volume());
                 });
 
-                b.kill();
+                a.kill();
                 Scratch.eventually(() -> {
-                    assertThat(status(a).hasPath("cluster.last_known.space")).isTrue();
+                    assertThat(status(b).hasPath("cluster.last_known.space")).isTrue();
                     assertThat(dashboard.panel("Free")).as("unknown, and not 0").isEmpty();
                 });
             }
-            var browser = new Chromium(nodes[0], 1200, 1500);
+            var browser = new Chromium(nodes[1], 1200, 1500);
             assertThat(browser.document()).contains("GiB free", "Last known, ").containsPattern("id=\"devices\"><tr")
                     .doesNotContain("Survives");
             browser.screenshot(Path.of("target", "page-without-server.png").toAbsolutePath());
-            a.kill();
+            b.kill();
         }
     }
 
     private static void showsGrowthDisksAndActors(Dashboard dashboard, String[] nodes) {
         assertThat(dashboard.panel("Days until full").get("data")).isStrictlyBetween(0.0, 1.0);
         assertThat(dashboard.panel("Low flags")).isEqualTo(Map.of("data", 0.0, "metadata", 0.0));
-        assertThat(dashboard.panel("Fill of each disk").values()).hasSize(3).allMatch(fill -> fill <= 1).anyMatch(fill -> fill > 0);
+        assertThat(dashboard.panel("Fill of each disk").values()).hasSize(3).allMatch(fill -> fill > 0 && fill < 0.5);
         var waits = new Dashboard(dashboard.prometheus(), "cairn-details", dashboard.volume()).panel("Mean wait in the mailbox");
         for (var actor : List.of("coordinator", "allocator", "storage", "server")) {
             assertThat(nodes).as("nodes with a busy %s", actor).anyMatch(node -> waits.getOrDefault(actor + " " + node, 0.0) > 0);

@@ -72,6 +72,10 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
             gauges.add("cairn_volume_device_placed_bytes", "Room that chunks take", labels, (double) device.getPlacedBytes());
             gauges.add("cairn_volume_device_missing_bytes", "What the device has yet to get", labels, (double) device.getMissingBytes());
             gauges.add("cairn_volume_device_bad_blocks", "Blocks that were healed, ever", labels, (double) device.getBadBlocks());
+            if (device.hasUsedBytes()) {
+                gauges.add("cairn_volume_device_used_bytes", "The part of its chunks that is not free", labels,
+                        (double) device.getUsedBytes());
+            }
             if (device.hasDisk()) {
                 var disk = device.getDisk();
                 var named = labels.add("model", disk.getModel()).add("serial", disk.getSerial());

@@ -79,6 +79,7 @@ public final class ClusterWatch implements AutoCloseable {
     private final String howToStart;
     private final NodeSummaries summaries;
     private final DiskReports disks;
+    private final DiskUsage usage;
     private final AutomaticScrubs scrubs;
     private final Worker scheduler = new Worker("scrub-schedule", INTERVAL, this::tendScrubs);
     private final LastScrub lastScrub;
@@ -108,6 +109,7 @@ public final class ClusterWatch implements AutoCloseable {
         summaries = volume.summaries;
         lastScrub = new LastScrub(volume.config.state().resolve("last-scrub-" + volume.devices().label().fsidText() + ".json"), disk);
         scrubs = new AutomaticScrubs(volume, summaries, lastScrub);
+        usage = new DiskUsage(() -> volume.question().copies(true, SLOW_ANSWER_WITHIN));
         disks = new DiskReports(volume.devices());
     }
 
@@ -236,6 +238,7 @@ public final class ClusterWatch implements AutoCloseable {
     public ClusterCopies describe(CopiesReport report) {
         var described = view(report).copies().toBuilder().setScrubEveryDays(scrubs.everyDays(report));
         disks.addTo(described, report, summaries.all());
+        usage.addTo(described);
         return described.build();
     }
 
@@ -248,7 +251,7 @@ public final class ClusterWatch implements AutoCloseable {
     /// This node's report with all that the slots, the server and the other nodes say.
     public NodeReport.Builder look() {
         long currentNanos = System.nanoTime() - slack().toNanos();
-        Threads.await(refresh(), ANSWER_WITHIN);
+        Threads.await(CompletableFuture.allOf(refresh(), usage.refreshIfDue()), ANSWER_WITHIN);
         var own = status.get().report();
         publish(own);
         var answer = server.map(heard ->

@@ -169,7 +169,12 @@ public final class ServerQuestion {
 
     /// The devices, and how well the volume is protected. Fails when no server answers in time.
     public CompletionStage<CopiesReport> copies(Duration within) {
-        return ask(ServerRequest.newBuilder().setManageCopies(ManageCopies.getDefaultInstance()), within)
+        return copies(false, within);
+    }
+
+    /// @param withUsage also counts the used bytes of each device, which costs the server much more
+    public CompletionStage<CopiesReport> copies(boolean withUsage, Duration within) {
+        return ask(ServerRequest.newBuilder().setManageCopies(ManageCopies.newBuilder().setWantsUsage(withUsage)), within)
                 .thenApply(reply -> unlessRefused(reply).getCopiesReport());
     }
 
