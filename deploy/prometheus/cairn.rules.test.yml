@@ -65,3 +65,15 @@ tests:
       - expr: count by (alertname, kind) (ALERTS{alertstate="firing"})
         eval_time: 7h
         exp_samples: [{labels: '{alertname="CairnSpaceFullSoon",kind="data"}', value: 1}]
+  - name: a stalled tier raises one ticket, and a tier that waits for its timer raises none
+    interval: 1m
+    input_series:
+      - {series: 'cairn_volume_info{job="cairn",instance="a",volume="one"}', values: 1x5}
+      - {series: 'cairn_tier_lag_seconds{job="cairn",instance="a",tier="cold"}', values: 3600+60x5}
+      - {series: 'cairn_tier_lag_limit_seconds{job="cairn",instance="a",tier="cold"}', values: 3600x5}
+      - {series: 'cairn_tier_lag_seconds{job="cairn",instance="a",tier="nightly"}', values: 80000+60x5}
+      - {series: 'cairn_tier_lag_limit_seconds{job="cairn",instance="a",tier="nightly"}', values: 129600x5}
+    promql_expr_test:
+      - expr: count by (alertname, tier) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="CairnTierBehind",tier="cold"}', value: 1}]

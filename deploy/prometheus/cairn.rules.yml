@@ -48,7 +48,7 @@ groups:
 
       # Every warning that has no alert of its own below, so also those of later versions.
       - alert: CairnWarning
-        expr: cairn:condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|write-back-failed|tier-trouble|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
+        expr: cairn:condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|write-back-failed|tier-trouble|tier-behind|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -241,6 +241,14 @@ groups:
         annotations:
           summary: "Offline files of volume {{ $labels.volume }} need copies that are missing or damaged"
           action: "`cairn tier status` names the files. Put their objects back from the bucket's versions or a backup, then run `cairn tier verify`."
+
+      - alert: CairnTierBehind
+        expr: max by (job, volume, tier) ((cairn_tier_lag_seconds > cairn_tier_lag_limit_seconds) * on (job, instance) group_left (volume) cairn:volume)
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A change in volume {{ $labels.volume }} has been due for {{ $value | humanizeDuration }}, and tier {{ $labels.tier }} does not have it"
+          action: "Check that an agent runs and makes progress. `cairn tier status` says what is not copied."
 
       - alert: CairnArchiveTrouble
         expr: cairn:condition{name=~"tier-trouble|no-agent"} == 1

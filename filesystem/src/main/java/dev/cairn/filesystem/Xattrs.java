@@ -85,7 +85,7 @@ public final class Xattrs {
         return name.length >= prefix.length && Arrays.mismatch(name, 0, prefix.length, prefix, 0, prefix.length) < 0;
     }
 
-    private static Location find(ReadTx tx, Inode inode, byte[] name) {
+    private static Location find(Items tx, Inode inode, byte[] name) {
         if (inode.xattrs == 0) return null;
         long ino = inode.ino;
         long hash = NameHash.of(name);
@@ -417,6 +417,15 @@ public final class Xattrs {
     public static void removeNote(Tx tx, Inode inode, byte[] name) {
         if (!Tags.isNote(name)) throw EINVAL.failure();
         drop(tx, inode, name);
+    }
+
+    /// Reads an attribute without locks. Null when the inode has none of this name.
+    public static byte[] committedValue(Items items, Inode inode, byte[] name) {
+        var place = find(items, inode, name);
+        if (place == null) return null;
+        var stored = Stored.read(items, Keys.xattr(inode.ino, place.hash, place.n, 0));
+        if (stored == null) throw Inode.damaged(inode.ino, "a part of an xattr is missing");
+        return stored.value();
     }
 
     /// The notes that archives have in an inode.

@@ -41,6 +41,7 @@ import dev.cairn.transaction.Totals;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Cursor;
 import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.items.NotReady;
 import dev.cairn.transaction.run.InlineRun;
@@ -169,6 +170,45 @@ public final class MemoryVolume {
     /// All that is committed.
     CommittedItems committed() {
         return readable(committed);
+    }
+
+    /// The items as they are now, without the cost of [#committed()]. A cursor must not outlive a change.
+    public Items present() {
+        return new Items() {
+            @Override
+            public byte[] get(Key key) {
+                return items.get(key);
+            }
+
+            @Override
+            public Cursor scan(Key first, Key last) {
+                return new Cursor() {
+                    Map.Entry<Key, byte[]> entry;
+
+                    @Override
+                    public boolean next() {
+                        entry = entry == null ? items.ceilingEntry(first) : items.higherEntry(entry.getKey());
+                        return entry != null && entry.getKey().compareTo(last) <= 0;
+                    }
+
+                    @Override
+                    public Key key() {
+                        return entry.getKey();
+                    }
+
+                    @Override
+                    public byte[] value() {
+                        return entry.getValue();
+                    }
+                };
+            }
+        };
+    }
+
+    /// A cheap commit for a history without crashes. Returns the seq that it has ended.
+    public long endTransaction() {
+        cutFiles.clear();
+        return seq++;
     }
 
     static CommittedItems readable(TreeMap<Key, byte[]> items) {

@@ -11,7 +11,6 @@ import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -184,7 +183,7 @@ class TierReportsTest extends OnTwoMounts {
         var dir = TierDirectory.of(a, "cold");
         var other = dir.open(Stores.open(dir.policy().bucket()));
         CompletableFuture<Void> single;
-        try (var _ = other.volume(); var _ = other.batches().next(Duration.ZERO, dir.policy().copy().fingerprint())) {
+        try (var _ = other.volume(); var _ = other.batches().next(dir.policy().copy(), true)) {
             single = CompletableFuture.runAsync(this::agentRuns);
             assertThatThrownBy(() -> single.get(2, TimeUnit.SECONDS)).isInstanceOf(TimeoutException.class);
         }

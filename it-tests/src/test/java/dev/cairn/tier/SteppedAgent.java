@@ -29,7 +29,8 @@ import java.util.Set;
 
 /// An agent whose tasks a test runs one step at a time. Only staging runs by itself, until the mount is gone.
 public final class SteppedAgent implements AutoCloseable {
-    private static final Policy.Copying ALL = new Policy.Copying(Duration.ZERO, List.of(), List.of(), 0, Long.MAX_VALUE, Set.of());
+    private static final Policy.Copying ALL =
+            new Policy.Copying(Duration.ZERO, Duration.ZERO, Duration.ZERO, List.of(), List.of(), 0, Long.MAX_VALUE, Set.of());
 
     private static final Policy.Releasing NEVER = new Policy.Releasing(null, 0, 1, false);
 
@@ -63,13 +64,13 @@ public final class SteppedAgent implements AutoCloseable {
 
     /// Postponed work is due by a clock that is ahead.
     private Batches batches() throws IOException {
-        return new Batches(volume, context.state(), () -> Instant.now().plus(ahead), new SecureRandom());
+        return new Batches(volume, tier, () -> Instant.now().plus(ahead), new SecureRandom());
     }
 
     /// Works on one batch as a new process would, and returns whether there was one.
     public boolean copyBatch() throws IOException {
         var batches = batches();
-        try (var batch = batches.next(Duration.ZERO, ALL.fingerprint())) {
+        try (var batch = batches.next(ALL, true)) {
             if (batch != null) new Copier(context).work(batch, ALL, () -> {});
             return batch != null;
         }

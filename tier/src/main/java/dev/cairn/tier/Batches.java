@@ -1,8 +1,8 @@
 package dev.cairn.tier;
 
+import dev.cairn.filesystem.feed.Changes;
 import dev.cairn.proto.BatchLine;
-import dev.cairn.proto.ListChanges;
-import dev.cairn.proto.ListChangesReply;
+import dev.cairn.proto.HeldRows;
 import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.SharedOut;
 import dev.cairn.proto.WriteNotes;
@@ -14,11 +14,14 @@ import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.random.RandomGenerator;
 import java.util.stream.Stream;
@@ -39,14 +42,16 @@ public final class Batches {
     /// A longer path is left out of its line, and looked up when it is needed.
     private static final int PATH_BYTES_MAX = 8192;
     public static final String OWN_FILES = ".cairn/";
-    private static final Duration AGAIN_AFTER = Duration.ofMinutes(10);
-    static final String PLACE = "place";
-    private static final String DIR = "batches";
+    public static final Duration AGAIN_AFTER = Duration.ofMinutes(10);
+    public static final String PLACE = "place";
+    public static final String DIR = "batches";
+    private static final String HELD = "held";
 
     /// There was nothing to cut behind `seen`, and that holds while nothing newer than this manifest is committed.
     private record Quiet(long manifest, SharedOut seen) {}
 
     private final Volume volume;
+    private final Tier tier;
     private final TierState state;
     private final InstantSource clock;
     private final RandomGenerator random;
@@ -54,10 +59,16 @@ public final class Batches {
     /// These batches are taken even if they were put off.
     private volatile Set<Long> dueNow = Set.of();
     private volatile String lastFailure;
+    /// When this agent last found the feed empty. It is not stored, so that an idle volume is not written.
+    private volatile long idleSeconds;
+    /// A single run cuts nothing more once it has passed this seq. Beside a program that never rests it would not end otherwise.
+    private volatile long lastSeq = Long.MAX_VALUE;
+    private volatile boolean passedLastSeq;
 
-    Batches(Volume volume, TierState state, InstantSource clock, RandomGenerator random) throws IOException {
+    Batches(Volume volume, Tier tier, InstantSource clock, RandomGenerator random) throws IOException {
         this.volume = volume;
-        this.state = state;
+        this.tier = tier;
+        state = volume.state(tier.name());
         this.clock = clock;
         this.random = random;
         state.create(PLACE);
@@ -72,8 +83,16 @@ public final class Batches {
         public final Set<String> loose = new LinkedHashSet<>();
         /// What has changed, by inode.
         public final Map<Long, Row> changes = new LinkedHashMap<>();
+        /// The copies that this agent has made for the batch, by inode.
+        public final Map<Long, TierCopy> noted = new HashMap<>();
         private final Set<Long> filesLater = new TreeSet<>();
+        private final Set<Long> failed = new HashSet<>();
         private final Set<String> objectsLater = new TreeSet<>();
+        /// By inode, the lines that the batch has about it.
+        private final Map<Long, List<BatchLine>> linesOf = new HashMap<>();
+        private final Map<Long, BatchLine> busy = new TreeMap<>();
+        private final Set<Row> replaced = new LinkedHashSet<>();
+        private boolean withheld;
 
         private Batch(long nr, TierState.Lock lock) throws IOException {
             this.nr = nr;
@@ -84,13 +103,57 @@ public final class Batches {
 
         private void learn(BatchLine line) {
             if (line.hasChange()) changes.put(line.getChange().getIno(), line.getChange());
+            if (line.hasChange()) linesOf.computeIfAbsent(line.getChange().getIno(), _ -> new ArrayList<>()).add(line);
             if (line.getDeleted() != 0) changes.putIfAbsent(line.getDeleted(), changed(line.getDeleted()).getChange());
             if (!line.getLoose().isEmpty()) loose.add(line.getLoose());
         }
 
         /// The line that hands a file to another batch.
         public BatchLine line(long ino) {
-            return BatchLine.newBuilder().setChange(changes.get(ino)).build();
+            long now = clock.millis() / 1000;
+            long due = Stream.concat(linesOf(ino), lines.stream().limit(1)).mapToLong(BatchLine::getDueSec).filter(seconds -> seconds != 0)
+                    .findFirst().orElse(now);
+            return BatchLine.newBuilder().setChange(changes.get(ino)).setDueSec(Math.min(due, now)).build();
+        }
+
+        private Stream<BatchLine> linesOf(long ino) {
+            return linesOf.getOrDefault(ino, List.of()).stream();
+        }
+
+        /// All rows about an inode. It has one for each of its names, and one for each name that it has lost.
+        public List<Row> rows(long ino) {
+            return linesOf(ino).map(BatchLine::getChange).distinct().toList();
+        }
+
+        /// Whether this batch tries busy files again.
+        private boolean isRetry() {
+            return lines.stream().anyMatch(line -> line.getBusyVersion() != 0);
+        }
+
+        /// The file changed while it was read. It is tried again every few minutes until it has a copy, and health counts that time.
+        public void busy(TierFile file) {
+            var copy = tier.copy(file);
+            long wanted = linesOf(file.ino()).mapToLong(BatchLine::getBusyVersion).max().orElse(0);
+            var line = line(file.ino()).toBuilder().setBusyVersion(file.version());
+            if (!isRetry() || (copy != null && copy.version() >= wanted)) line.setDueSec(clock.millis() / 1000);
+            busy.put(file.ino(), line.build());
+        }
+
+        public boolean isBusy(long ino) {
+            return busy.containsKey(ino);
+        }
+
+        /// The inode's line is written later, and stays due. An inode that is not in this batch has a change of its own.
+        public void withhold(long ino) {
+            if (!changes.containsKey(ino)) return;
+            filesLater.add(ino);
+            failed.add(ino);
+            withheld = true;
+        }
+
+        /// The catalogue keeps the row's old name for now.
+        public void replaced(Row removed) {
+            replaced.add(removed);
         }
 
         /// Writes notes only while this batch exists: an agent that was taken for dead must not name an object that has been deleted since.
@@ -121,10 +184,11 @@ public final class Batches {
             volume.file(Volume.ROOT);
             var failure = "inode %d (%s) is copied later: %s".formatted(ino, changes.get(ino).getPath().toStringUtf8(), Reason.of(why));
             lastFailure = failure;
-            if (filesLater.add(ino)) LOG.warn("{}", failure);
+            filesLater.add(ino);
+            if (failed.add(ino)) LOG.warn("{}", failure);
         }
 
-        /// The file is looked at again in some minutes.
+        /// The file is looked at again in some minutes, and is not overdue until then.
         public void later(long ino) {
             filesLater.add(ino);
         }
@@ -135,10 +199,23 @@ public final class Batches {
         }
 
         public void done() throws IOException {
-            var later = BatchLine.newBuilder().setNotBefore(clock.millis() / 1000 + AGAIN_AFTER.toSeconds()).build();
+            // Lines are mostly withheld because of a rename during the batch, so the first retry need not wait.
+            var delay = withheld && lines.getFirst().getNotBefore() == 0 ? Duration.ZERO : AGAIN_AFTER;
+            var later = BatchLine.newBuilder().setNotBefore(clock.millis() / 1000 + delay.toSeconds()).build();
             // In one batch: an object must not be deleted before the catalogue has heard of the file that left it.
-            add(Stream.concat(filesLater.stream().map(ino -> later.toBuilder().mergeFrom(line(ino)).build()),
-                    objectsLater.stream().map(object -> later.toBuilder().setLoose(object).build())).toList());
+            var left = new LinkedHashSet<BatchLine>();
+            for (long ino : filesLater) {
+                var line = failed.contains(ino) ? line(ino) : line(ino).toBuilder().setDueSec(later.getNotBefore()).build();
+                rows(ino).stream().filter(row -> row.getOldDir() != 0).forEach(row -> left.add(line.toBuilder().setChange(row).build()));
+                left.add(line);
+            }
+            replaced.forEach(row -> left.add(BatchLine.newBuilder().setChange(row).setReplaced(true).build()));
+            // One batch is enough to try a busy file again. Its newer changes are still in the feed.
+            if (!busy.isEmpty() && !isRetry())
+                for (var other : linesWith("busy_version")) busy.values().removeIf(own -> isSameFile(own.getChange(), other.getChange()));
+            left.addAll(busy.values());
+            objectsLater.forEach(object -> left.add(BatchLine.newBuilder().setLoose(object).build()));
+            add(left.stream().map(line -> line.toBuilder().mergeFrom(later).build()).toList());
             state.delete(name(nr));
         }
 
@@ -146,6 +223,47 @@ public final class Batches {
         public void close() {
             lock.close();
         }
+    }
+
+    private static boolean isSameFile(Row one, Row other) {
+        return one.getPath().isEmpty() ? one.getIno() == other.getIno() : one.getPath().equals(other.getPath());
+    }
+
+    /// The lines of all batches that have a field. Parsing the others would cost more than the work on them.
+    private List<BatchLine> linesWith(String field) throws IOException {
+        var found = new ArrayList<BatchLine>();
+        var seen = new HashSet<Long>();
+        // A batch that ends before it is read may have left lines to a batch that was not listed yet.
+        for (boolean ended = true; ended; ) {
+            ended = false;
+            for (long nr : numbers(state))
+                try {
+                    if (seen.add(nr)) for (var line : state.lines(name(nr))) if (line.contains(field)) found.add(Json.read(line, BatchLine.newBuilder()).build());
+                } catch (IOException endedOrReportedByNext) {
+                    ended = true;
+                }
+        }
+        return found;
+    }
+
+    /// The removed names that the catalogue may still have: the next [#ROWS] of the feed, the held ones, and those in batches. Rows move in
+    /// that order, so none is missed.
+    public List<BatchLine> removedNames() throws IOException {
+        var rows = new ArrayList<Row>();
+        var question = Changes.removedNamesOnly(FeedCut.question(read(state, 0)), volume.commit());
+        for (boolean more = true; more && rows.size() < ROWS; ) {
+            var reply = volume.changes(question);
+            reply.getRowsList().stream().filter(row -> row.getOldDir() != 0 && !FeedCut.isOwn(row)).forEach(rows::add);
+            question = question.toBuilder().setAt(reply.getMore()).build();
+            more = reply.hasMore();
+        }
+        rows.addAll(held(state));
+        return Stream.concat(rows.stream().map(Batches::changed), linesWith("old_dir").stream()).toList();
+    }
+
+    private static List<Row> held(TierState state) throws IOException {
+        var text = state.line(HELD);
+        return text.isEmpty() ? List.of() : Json.read(text, HeldRows.newBuilder()).getRowsList();
     }
 
     /// Collects lines, and makes a batch of every thousand.
@@ -217,11 +335,12 @@ public final class Batches {
 
     /// Every change that agents have not finished, in a batch or not yet. Rows may repeat. It takes no lock and writes nothing.
     ///
-    /// @param copying as for [#next]; null: as agents have last seen it
+    /// @param copying the fingerprint of a policy; null: as agents have last seen it
     public static void unfinished(Volume volume, TierState state, String copying, RowSink sink) throws IOException {
         var start = SharedOut.newBuilder().setFrom(1).build();
         var at = read(state, 0);
         if (copying != null && !at.getCopying().equals(copying)) at = start;
+        for (var row : held(state)) sink.row(row);
         var seen = new TreeSet<Long>();
         // A batch that ends before it is read may have left files to a batch that was not listed yet.
         for (boolean ended = true; ended; ) {
@@ -235,8 +354,8 @@ public final class Batches {
             }
         }
         while (true) {
-            var reply = changes(volume, at, 0);
-            for (var row : reply.getRowsList()) if (!isOwn(row)) sink.row(row);
+            var reply = volume.changes(FeedCut.question(at));
+            for (var row : reply.getRowsList()) if (!FeedCut.isOwn(row)) sink.row(row);
             if (reply.getGap() == 0 && !reply.hasMore()) return;
             at = reply.getGap() != 0 ? start : at.toBuilder().setAt(reply.getMore()).build();
         }
@@ -269,8 +388,9 @@ public final class Batches {
 
     /// Null when there is nothing that can be done now.
     ///
+    /// @param hurry   changes are taken even if their files are not quiet
     /// @param copying says which files are copied: when that has changed, all of them are looked at again
-    public Batch next(Duration quietFor, String copying) throws IOException {
+    public Batch next(Policy.Copying copying, boolean hurry) throws IOException {
         IOException unreadable = null;
         for (long nr : numbers(state))
             try {
@@ -280,7 +400,7 @@ public final class Batches {
                 // One batch that cannot be read holds up no other.
                 unreadable = new IOException("cannot read the tier's file " + name(nr) + ": " + Reason.of(e), e);
             }
-        var batch = cut(quietFor, copying);
+        var batch = passedLastSeq ? null : cut(copying, hurry);
         if (batch == null && unreadable != null) throw unreadable;
         return batch;
     }
@@ -301,12 +421,15 @@ public final class Batches {
         }
     }
 
+    /// A time that is further ahead than any delay comes from a wrong clock.
     private boolean isDue(long nr, List<BatchLine> lines) {
-        return dueNow.contains(nr) || lines.stream().allMatch(line -> line.getNotBefore() <= clock.millis() / 1000);
+        return dueNow.contains(nr) || lines.stream().mapToLong(line -> line.getNotBefore() - clock.millis() / 1000)
+                .allMatch(seconds -> seconds <= 0 || seconds > 2 * AGAIN_AFTER.toSeconds());
     }
 
-    /// Makes what has been put off so far due for this agent.
-    public void retryNow() throws IOException {
+    /// Makes what has been put off so far due for this agent, and leaves later changes to the next run.
+    public void beginSingleRun() throws IOException {
+        lastSeq = volume.commit();
         dueNow = Set.copyOf(numbers(state));
     }
 
@@ -334,11 +457,14 @@ public final class Batches {
     public long add(List<BatchLine> lines) throws IOException {
         if (lines.isEmpty()) return -1;
         try (var _ = state.lock(PLACE, true)) {
-            return create(read(state, clock.millis() / 1000), lines);
+            var place = read(state, clock.millis() / 1000);
+            long nr = create(place, lines);
+            state.replace(PLACE, Json.line(place.toBuilder().setNextBatch(nr + 1).build()));
+            return nr;
         }
     }
 
-    /// Makes a batch, and then writes `place`.
+    /// Makes a batch. The caller then writes `place`.
     private long create(SharedOut place, List<BatchLine> lines) throws IOException {
         long nr = place.getNextBatch();
         // Of an agent that was killed before it said so.
@@ -348,69 +474,44 @@ public final class Batches {
         state.create(fresh);
         state.append(fresh, text(lines));
         state.rename(fresh, name(nr));
-        state.replace(PLACE, Json.line(place.toBuilder().setNextBatch(nr + 1).build()));
         return nr;
     }
 
     // ---- cutting
 
-    private Batch cut(Duration quietFor, String copying) throws IOException {
+    private Batch cut(Policy.Copying policy, boolean hurry) throws IOException {
+        long now = clock.millis() / 1000;
+        var copying = policy.fingerprint();
         var known = quiet;
-        if (known != null && known.seen.getCopying().equals(copying) && changes(volume, known.seen, known.manifest).getManifest() == known.manifest) return null;
+        if (known != null && known.seen.getCopying().equals(copying)
+                && volume.changes(FeedCut.question(known.seen).toBuilder().setManifest(known.manifest).build()).getManifest() == known.manifest) {
+            idleSeconds = now;
+            return null;
+        }
         try (var _ = state.lock(PLACE, true)) {
-            var now = read(state, clock.millis() / 1000);
-            if (!now.getCopying().equals(copying)) now = SharedOut.newBuilder().setFrom(1).setNextBatch(now.getNextBatch()).setCopying(copying).build();
-            var rows = new ArrayList<BatchLine>();
-            var next = collect(now, quietFor, rows);
-            if (rows.isEmpty()) return null;
-            quiet = null;
-            return take(create(next, rows));
+            var stored = read(state, now);
+            var from = stored.getCopying().equals(copying) ? stored.toBuilder()
+                    : SharedOut.newBuilder().setFrom(1).setNextBatch(stored.getNextBatch()).setCopying(copying);
+            if (from.getCaughtUpSec() == 0) from.setCaughtUpSec(stored.getCopying().isEmpty() ? state.createdSeconds(TierDirectory.POLICY) : now);
+            if (!from.getWaiting() && idleSeconds <= now) from.setCaughtUpSec(Math.max(from.getCaughtUpSec(), idleSeconds));
+            var held = held(state);
+            var cut = new FeedCut(volume, from.build(), policy, hurry, now);
+            var next = cut.take(held);
+            boolean idle = cut.rows.isEmpty() && !next.getWaiting();
+            if (idle) idleSeconds = now;
+            var lines = new ArrayList<>(cut.rows.stream().map(Batches::changed).toList());
+            if (!lines.isEmpty()) {
+                lines.set(0, lines.getFirst().toBuilder().setDueSec(cut.dueSeconds(tier)).build());
+                next = next.toBuilder().setNextBatch(create(next, lines) + 1).build();
+            }
+            boolean holdsOthers = !held.equals(List.copyOf(cut.held));
+            if (holdsOthers) state.replace(HELD, Json.sparse(HeldRows.newBuilder().addAllRows(cut.held)));
+            if (!lines.isEmpty() || holdsOthers || next.getWaiting() != stored.getWaiting() || !stored.getCopying().equals(copying))
+                state.replace(PLACE, Json.line(next));
+            quiet = idle ? new Quiet(cut.manifest, next) : null;
+            passedLastSeq = next.getFrom() > lastSeq;
+            return lines.isEmpty() ? null : take(next.getNextBatch() - 1);
         }
-    }
-
-    private static ListChangesReply changes(Volume volume, SharedOut from, long manifest) throws IOException {
-        var question = ListChanges.newBuilder().setSince(from.getSince()).setFrom(from.getFrom()).setManifest(manifest);
-        if (from.hasAt()) question.setAt(from.getAt());
-        return volume.changes(question.build());
-    }
-
-    /// @return what has been shared out with these rows
-    private SharedOut collect(SharedOut from, Duration quietFor, List<BatchLine> rows) throws IOException {
-        long manifest = 0;
-        for (var at = from; ; ) {
-            var reply = changes(volume, at, 0);
-            if (manifest == 0) manifest = reply.getManifest();
-            if (reply.getGap() != 0) {
-                // Names have gone that nobody has told: what there is now is all that can be known.
-                at = from.toBuilder().setSince(0).setFrom(1).clearAt().build();
-                rows.clear();
-                continue;
-            }
-            for (var row : reply.getRowsList()) {
-                if (isOwn(row)) continue;
-                if (isYoung(row, quietFor)) return at.toBuilder().setFrom(Math.max(row.getSeq(), at.getSince() + 1)).clearAt().build();
-                rows.add(changed(row));
-            }
-            if (!reply.hasMore()) {
-                at = at.toBuilder().setSince(reply.getNextSince()).setFrom(reply.getNextFrom()).clearAt().build();
-                if (rows.isEmpty()) quiet = new Quiet(manifest, at);
-                return at;
-            }
-            at = at.toBuilder().setAt(reply.getMore()).build();
-            if (rows.size() >= ROWS) return at;
-        }
-    }
-
-    private static boolean isOwn(Row row) {
-        return (row.getPath().isEmpty() ? row.getOldPath() : row.getPath()).toStringUtf8().startsWith(OWN_FILES);
-    }
-
-    /// Changes come in their order: the first that is young ends the batch. Files that are written all the time stand behind it.
-    private boolean isYoung(Row row, Duration quietFor) throws IOException {
-        if (quietFor.isZero()) return false;
-        var file = volume.file(row.getIno());
-        // A time to come is that of a clock which was wrong: nothing waits for it.
-        return file != null && Math.abs(clock.millis() / 1000 - file.changedSeconds()) < quietFor.toSeconds();
     }
 
     // ---- place

@@ -50,11 +50,13 @@ final class MountedFiles {
         }
 
         @Override
-        public void requireNothingLost() throws IOException {
+        public long requireNothingLost() throws IOException {
             var reply = AdminIoctl.call(fd, volume.root, AdminRequest.newBuilder().setStatMore(StatMore.getDefaultInstance()).build());
             if (reply.getErrno() == Errno.EIO.number()) {
                 throw new IOException("changes of inode " + file.ino() + " were lost, or could not be committed, while it was read");
             }
+            MountedVolume.succeeded(reply, "cannot look at", file.ino());
+            return reply.getStatMore().getDataVersion();
         }
 
         @Override

@@ -49,7 +49,11 @@ record MountedState(MountedVolume volume, Path dir) implements TierState {
 
     @Override
     public long createdSeconds(String name) throws IOException {
-        return volume.stat((Long) Files.getAttribute(dir.resolve(name), "unix:ino")).getCrtimeSec();
+        var stat = volume.stat((Long) Files.getAttribute(dir.resolve(name), "unix:ino"));
+        if (stat == null) {
+            throw new NoSuchFileException(dir.resolve(name).toString());
+        }
+        return stat.getCrtimeSec();
     }
 
     @Override
@@ -161,6 +165,6 @@ record MountedState(MountedVolume volume, Path dir) implements TierState {
     }
 
     private static byte[] attribute(int nr) {
-        return ("user.lines." + nr).getBytes(StandardCharsets.US_ASCII);
+        return (LINES_ATTRIBUTE + nr).getBytes(StandardCharsets.US_ASCII);
     }
 }

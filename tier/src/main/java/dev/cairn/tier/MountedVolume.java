@@ -249,6 +249,21 @@ public final class MountedVolume implements Volume {
     }
 
     @Override
+    public long lookUp(long dir, ByteString name) throws IOException {
+        int opened = open(dir, TreeCalls.O_PATH | Libc.O_CLOEXEC);
+        if (opened < 0) return 0;
+        try {
+            var answer = TreeCalls.stat(ByteString.copyFromUtf8("/proc/self/fd/" + opened + "/").concat(name).toByteArray());
+            if (answer.errno() == Libc.ENOENT || answer.errno() == Errno.ESTALE.number()) return 0;
+            if (answer.errno() != 0) throw new IOException("cannot look into directory " + dir + ": " + Libc.reason(answer.errno()));
+            var parent = Libc.stat(opened).stat();
+            return parent != null && answer.stat().device() == parent.device() ? answer.stat().inode() : 0;
+        } finally {
+            Libc.close(opened);
+        }
+    }
+
+    @Override
     public CatalogueInode describe(long ino, long seq, Tier tier) throws IOException {
         return new TreeReader(this, tier).read(ino, seq);
     }

@@ -15,6 +15,7 @@ import java.nio.file.FileSystems;
 import java.nio.file.Path;
 import java.nio.file.PathMatcher;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Set;
@@ -49,7 +50,15 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
     /// @param after  for how long nothing has changed a file by then
     /// @param only   empty: everything
     /// @param projects empty: all
-    public record Copying(Duration after, List<PathPattern> only, List<PathPattern> except, long sizeMin, long sizeMax, Set<Long> projects) {
+    /// @param maxDelay  a change waits at most so long for its file to be quiet
+    /// @param warnAfter the lag that raises a condition; zero: it follows from how agents run
+    public record Copying(Duration after, Duration maxDelay, Duration warnAfter, List<PathPattern> only, List<PathPattern> except, long sizeMin,
+            long sizeMax, Set<Long> projects) {
+        public Copying {
+            if (maxDelay.isZero()) maxDelay = Collections.max(List.of(Duration.ofHours(1), after.multipliedBy(10)));
+            if (maxDelay.compareTo(after) < 0) throw new Invalid("copy.max-delay is shorter than copy.after: raise it, or set it to auto", null);
+        }
+
         /// Another one means that files are wanted now which were passed over.
         public String fingerprint() {
             return Integer.toHexString((only + "|" + except + "|" + sizeMin + "|" + sizeMax + "|" + new TreeSet<>(projects)).hashCode());
@@ -154,7 +163,8 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
                     .withId(config.getString("bucket.id")).withKey(config.getString("bucket.key")).withCompression(isCompressed(config))
                     .withBulkThaws(new PolicyValues(config, strict).choice("bucket.retrieval", "standard", "bulk").equals("bulk"));
             var values = new PolicyValues(config, strict);
-            var copy = new Copying(values.delay("copy.after"), values.patterns("copy.only"), values.patterns("copy.except"),
+            var copy = new Copying(values.delay("copy.after"), delayOrAuto(config, values, "copy.max-delay"), delayOrAuto(config, values, "copy.warn-after"),
+                    values.patterns("copy.only"), values.patterns("copy.except"),
                     values.size("copy.size-min", 0), values.size("copy.size-max", Long.MAX_VALUE), Set.copyOf(config.getLongList("copy.projects")));
             var releaseAfter = values.lifetime("release.after", "never");
             var release = new Releasing(releaseAfter.equals(FOREVER) ? null : releaseAfter, percent(config, "release.keep-free"),
@@ -172,6 +182,14 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         } catch (IllegalArgumentException e) {
             throw new Invalid(e.getMessage(), e);
         }
+    }
+
+    /// Returns zero for `auto`.
+    private static Duration delayOrAuto(Config config, PolicyValues values, String name) {
+        if (config.getString(name).equals("auto")) return Duration.ZERO;
+        var delay = config.getString(name).equals("never") ? FOREVER : values.delay(name);
+        if (delay.toSeconds() == 0) throw new Invalid(name + " is less than a second: want a time such as 2 hours, auto or never", null);
+        return delay;
     }
 
     private static boolean isSet(Config config, String name) {
@@ -202,7 +220,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
     private static final String DEFAULTS = """
             index = 0
             bucket { url = "", endpoint = "", region = "us-east-1", storage-class = "", credentials = "", id = "", key = "", compression = none, retrieval = standard }
-            copy { after = 1 minute, only = [], except = [], size-min = 0, size-max = "", projects = [] }
+            copy { after = 1 minute, max-delay = auto, warn-after = auto, only = [], except = [], size-min = 0, size-max = "", projects = [] }
             release { after = never, keep-free = 10%, copies = 1, confirm = size }
             verify { every = never, read = 5%, rate = 50M }
             deleted { keep = 30 days }

@@ -13,7 +13,7 @@ public record TierContext(Volume volume, Tier tier, ObjectStore store, Batches b
         Supplier<HistoryPolicy> history) {
     public static TierContext of(Volume volume, Tier tier, ObjectStore store, InstantSource clock, RandomGenerator random)
             throws IOException {
-        return new TierContext(volume, tier, store, new Batches(volume, volume.state(tier.name()), clock, random), new AgentStatus(),
+        return new TierContext(volume, tier, store, new Batches(volume, tier, clock, random), new AgentStatus(),
                 clock, () -> HistoryPolicy.NONE);
     }
 

@@ -6,6 +6,9 @@ import java.util.List;
 /// The small files in which the agents of a tier keep their common state, by their names below the tier's directory. Each holds lines
 /// of ASCII text. A change of lines is durable when its method returns.
 public interface TierState {
+    /// The extended attributes that hold a file's lines have this name and a number from 0 on.
+    String LINES_ATTRIBUTE = "user.lines.";
+
     /// One agent holds it, on whatever machine, until the agent closes it or ends.
     ///
     /// @param ino the inode of the locked file

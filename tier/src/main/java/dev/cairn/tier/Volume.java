@@ -46,7 +46,9 @@ public interface Volume extends AutoCloseable {
         void read(long offset, MemorySegment into) throws IOException;
 
         /// A write that was read and then lost leaves the file with its old version. Only an open file hears of that.
-        void requireNothingLost() throws IOException;
+        ///
+        /// @return the data_version that the file has now
+        long requireNothingLost() throws IOException;
 
         /// Reads the whole file, and has the volume keep its SHA-256 for `cairn sum`.
         void recordDigest(Runnable progress) throws IOException;
@@ -97,6 +99,9 @@ public interface Volume extends AutoCloseable {
 
     /// Null when the inode has no name. Unless `wholePath` is set, the path is only its last name.
     Name name(long ino, boolean wholePath) throws IOException;
+
+    /// The inode that has this name in a directory; 0 if there is none.
+    long lookUp(long dir, ByteString name) throws IOException;
 
     default String path(long ino) throws IOException {
         var name = name(ino, true);

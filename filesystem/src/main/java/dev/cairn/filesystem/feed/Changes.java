@@ -65,6 +65,12 @@ public final class Changes {
         return new Changes(items, asked, horizon, asked.getBelow() ? top : Inode.ROOT_INO, bytesMax).list();
     }
 
+    /// The same question, for only the names that were removed up to `horizon`.
+    public static ListChanges removedNamesOnly(ListChanges asked, long horizon) {
+        var gone = asked.hasAt() ? asked.getAt().getGone() : ByteString.copyFrom(Keys.removedFrom(asked.getFrom()).toBytes());
+        return asked.toBuilder().setAt(ChangesPlace.newBuilder().setHorizon(horizon).setSeq(Long.MAX_VALUE).setGone(gone)).build();
+    }
+
     private ListChangesReply list() {
         long horizon = at.getHorizon();
         var goneAt = Key.of(at.getGone().toByteArray());

@@ -6,6 +6,7 @@ import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.ClusterSlot;
 import dev.cairn.proto.MountWait;
+import dev.cairn.proto.TierStanding;
 import io.prometheus.metrics.model.registry.MultiCollector;
 import io.prometheus.metrics.model.snapshots.GaugeSnapshot;
 import io.prometheus.metrics.model.snapshots.GaugeSnapshot.GaugeDataPointSnapshot;
@@ -15,6 +16,7 @@ import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Supplier;
 
@@ -123,11 +125,28 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
             gauges.add("cairn_tier_running_agents", "Agents that run for the tier", labels, tier.getAgentsCount());
             tier.getAgentsList().stream().mapToLong(AgentReport::getDamagedFiles).max().ifPresent(files ->
                     gauges.add("cairn_tier_damaged_files", "Files that need a bad copy in the tier", labels, (double) files));
-            tier.getAgentsList().stream().mapToLong(AgentReport::getVerifiedSec).max().ifPresent(seconds -> gauges.add(
+            var verified = tier.hasStanding() ? OptionalLong.of(tier.getStanding().getVerifiedSec())
+                    : tier.getAgentsList().stream().mapToLong(AgentReport::getVerifiedSec).max();
+            verified.ifPresent(seconds -> gauges.add(
                     "cairn_tier_verified_timestamp_seconds", "When the tier was last verified; 0: never", labels, (double) seconds));
+            if (tier.hasStanding()) {
+                add(gauges, labels, tier.getStanding());
+            }
             if (tier.hasCopiedBytes()) {
                 gauges.add("cairn_tier_copied_bytes", "Size of the files with a copy in the tier", labels, (double) tier.getCopiedBytes());
             }
+        }
+    }
+
+    private static void add(Gauges gauges, Labels labels, TierStanding tier) {
+        gauges.add("cairn_tier_lag_seconds", "For how long the oldest uncopied change has been due", labels, (double) tier.getLagSeconds());
+        gauges.add("cairn_tier_lag_limit_seconds", "The lag that raises tier-behind", labels, (double) tier.getLagLimitSeconds());
+        gauges.add("cairn_tier_unprotected_files", "Files that change during every attempt to copy them", labels,
+                (double) tier.getUnprotectedFiles());
+        gauges.add("cairn_tier_history_bytes", "Size of the earlier versions that the tier keeps", labels, (double) tier.getHistoryBytes());
+        if (tier.getHistoryLockedUntilSec() != 0) {
+            gauges.add("cairn_tier_history_locked_until_timestamp_seconds", "When the locks of the history end", labels,
+                    (double) tier.getHistoryLockedUntilSec());
         }
     }
 

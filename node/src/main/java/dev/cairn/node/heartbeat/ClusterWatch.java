@@ -7,7 +7,6 @@ import dev.cairn.block.Worker;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.cluster.ClusterView;
 import dev.cairn.node.cluster.ClusterView.ServerAnswer;
-import dev.cairn.node.cluster.CommittedTiers;
 import dev.cairn.node.cluster.CopiesView;
 import dev.cairn.node.cluster.LastScrub;
 import dev.cairn.node.config.Advice;
@@ -26,11 +25,8 @@ import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.SpaceReport;
-import dev.cairn.proto.TierSummary;
-import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.access.NodeService;
 import dev.cairn.quorum.access.NodeSummaries;
-import dev.cairn.transaction.Total;
 import dev.cairn.transaction.mount.MountStatus;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -81,6 +77,7 @@ public final class ClusterWatch implements AutoCloseable {
     private final DiskReports disks;
     private final DiskUsage usage;
     private final AutomaticScrubs scrubs;
+    private final TierWatch tiers;
     private final Worker scheduler = new Worker("scrub-schedule", INTERVAL, this::tendScrubs);
     private final LastScrub lastScrub;
     private final Worker heartbeat = new Worker("heartbeat", INTERVAL, this::beat);
@@ -93,9 +90,7 @@ public final class ClusterWatch implements AutoCloseable {
     private volatile Optional<Heard> server = Optional.empty();
     private volatile Optional<Space> space = Optional.empty();
     private volatile Optional<Copies> copies = Optional.empty();
-    private volatile Optional<NodeSummary.Tiers> tiers = Optional.empty();
     // Guarded by this.
-    private CompletableFuture<Void> readingTiers = CompletableFuture.completedFuture(null);
     private boolean closed;
 
     public ClusterWatch(LocalVolume volume, VolumeHealth health, Supplier<NodeStatus> status, Supplier<Advice> advice) {
@@ -110,6 +105,7 @@ public final class ClusterWatch implements AutoCloseable {
         lastScrub = new LastScrub(volume.config.state().resolve("last-scrub-" + volume.devices().label().fsidText() + ".json"), disk);
         scrubs = new AutomaticScrubs(volume, summaries, lastScrub);
         usage = new DiskUsage(() -> volume.question().copies(true, SLOW_ANSWER_WITHIN));
+        tiers = new TierWatch(volume);
         disks = new DiskReports(volume.devices());
     }
 
@@ -183,8 +179,8 @@ public final class ClusterWatch implements AutoCloseable {
     /// Asks the server, the volume and, from a node without a slot, a slot. A slot has heard from the others within the last second.
     public CompletableFuture<Void> refresh() {
         var asked = CompletableFuture.allOf(askCopies(), askMounts());
-        return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, readTiers())
-                : CompletableFuture.allOf(asked, readTiers(), send(true));
+        return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, tiers.refresh())
+                : CompletableFuture.allOf(asked, tiers.refresh(), send(true));
     }
 
     private void forgetGoneDisks() {
@@ -217,6 +213,10 @@ public final class ClusterWatch implements AutoCloseable {
 
     public Optional<Condition> scrubOverdue() {
         return copies.flatMap(last -> scrubs.overdue(last.report));
+    }
+
+    public List<Condition> tierConditions() {
+        return volume.mounted().isEmpty() ? List.of() : tiers.conditions(server.map(Heard::seen));
     }
 
     private boolean mayBeCluster() {
@@ -304,7 +304,7 @@ public final class ClusterWatch implements AutoCloseable {
             if (scrub.getState() != ScrubReport.State.NEVER_RUN && !Scrubber.isComplete(scrub)) {
                 summary.setScrub(LastScrub.summary(summaries.nodeId(), scrub));
             }
-            tiers.ifPresent(summary::setTiers);
+            tiers.tiers().ifPresent(summary::setTiers);
         });
         summaries.all().forEach(other -> lastScrub.consider(other.getLastScrub(), nowSeconds));
         lastScrub.get().ifPresent(summary::setLastScrub);
@@ -318,38 +318,13 @@ public final class ClusterWatch implements AutoCloseable {
                         .setWaitedMillis(wait.lasts().toMillis()).build()).toList();
     }
 
-    /// Only one reading runs at a time, and only the look that begins it waits for it.
-    private synchronized CompletableFuture<Void> readTiers() {
-        var mount = volume.mounted().filter(mounted -> mounted.status().serving());
-        if (closed || mount.isEmpty() || !readingTiers.isDone()) {
-            return CompletableFuture.completedFuture(null);
-        }
-        var committed = mount.get().committed().copy().orTimeout(REFRESH_INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
-        readingTiers = committed.thenApplyAsync(CommittedTiers::list, disk).thenCompose(listed -> {
-            var counted = listed.stream().map(this::counted).toList();
-            return CompletableFuture.allOf(counted.toArray(CompletableFuture<?>[]::new)).thenRun(() -> tiers = Optional.of(
-                    NodeSummary.Tiers.newBuilder().addAllTiers(counted.stream().map(CompletableFuture::join).toList()).build()));
-        });
-        return readingTiers;
-    }
-
-    private CompletableFuture<TierSummary> counted(CommittedTiers.Listed listed) {
-        var tier = TierSummary.newBuilder().setName(listed.name());
-        if (listed.index().isEmpty()) {
-            return CompletableFuture.completedFuture(tier.build());
-        }
-        var copies = new Total(TotalCounts.Kind.XATTR, listed.index().getAsInt(), 0, 0);
-        return volume.question().total(copies, ANSWER_WITHIN).toCompletableFuture().handle((total, unanswered) -> unanswered != null
-                ? tier.build() : tier.setCopiedFiles(total.map(counts -> counts.getCounts(Total.FILES)).orElse(0L))
-                        .setCopiedBytes(total.map(counts -> counts.getCounts(Total.BYTES)).orElse(0L)).build());
-    }
-
     /// Tells the others that this node ends, so that they show neither its last conditions nor its silence as trouble.
     @Override
     public void close() {
         heartbeat.close();
         scheduler.close();
         refresher.close();
+        tiers.close();
         synchronized (this) {
             guarded(() -> summaries.publish(summary(status.get().report()).setStopped(true).clearConditions()));
             closed = true;

@@ -3,6 +3,7 @@ package dev.cairn.node.status;
 import dev.cairn.proto.ConditionReport;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.quorum.journal.SlotTrouble;
+import dev.cairn.tier.health.TierFinding;
 
 /// One thing that is wrong with a node: a stable name for alert rules, what was found, and what to do about it.
 ///
@@ -128,7 +129,17 @@ public record Condition(Name name, String what, String action) {
         SNAPSHOT_MISSED(Severity.WARNING, "do what the message says; the server keeps trying"),
         /// An agent cannot copy, release or stage.
         TIER_TROUBLE(Severity.WARNING, "'cairn tier status DIR' says what is not copied yet, which files cannot be read, and what to do"),
-        /// Readers wait for offline contents, and no agent runs.
+        /// A change has been due for longer than `copy.warn-after`, and the tier does not have it.
+        TIER_BEHIND(Severity.WARNING, TierFinding.BEHIND.action("NAME")),
+        /// Files have changed during every attempt to copy them, for longer than `copy.warn-after`.
+        TIER_UNPROTECTED(Severity.WARNING, TierFinding.UNPROTECTED.action("NAME")),
+        /// Files have copies in a tier whose policy is gone.
+        TIER_MISSING(Severity.WARNING, "'cairn tier add NAME URL DIR' with the tier's old name and store brings it back; then check its policy"),
+        /// A tier has not been verified for twice `verify.every`.
+        VERIFY_OVERDUE(Severity.WARNING, TierFinding.VERIFY_OVERDUE.action("NAME")),
+        /// The locks of a tier's history end within `history.keep`.
+        LOCKS_EXPIRING(Severity.WARNING, TierFinding.LOCKS_EXPIRING.action("NAME")),
+        /// No agent runs, and readers wait for offline contents, or changes have been due for five minutes in a tier without a timer.
         NO_AGENT(Severity.WARNING, "'cairn tier status DIR' says how to start an agent; 'cairn data-waiting DIR' lists the waiting calls"),
         /// A background task has failed for a minute.
         TASK_FAILED(Severity.WARNING, "remove the cause, which the node's log names; the task then continues by itself"),

@@ -34,7 +34,6 @@ import dev.cairn.transaction.Total;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.CompletionStage;
 import java.util.function.LongConsumer;
 import org.apache.pekko.actor.typed.ActorRef;
@@ -120,11 +119,11 @@ public final class ServerQuestion {
         return answer(ServerRequest.newBuilder().setGetMounts(GetMounts.getDefaultInstance()), within).getMountsSeen();
     }
 
-    /// One total as it is committed; empty when it counts nothing. Fails when no server answers in time.
-    public CompletionStage<Optional<TotalCounts>> total(Total total, Duration within) {
-        var asked = GetTotals.newBuilder().setFirst(total.message()).setLast(total.message()).setMost(1);
+    /// The committed totals in a range that count anything. Fails when no server answers in time.
+    public CompletionStage<List<TotalCounts>> totals(Total first, Total last, int most, Duration within) {
+        var asked = GetTotals.newBuilder().setFirst(first.message()).setLast(last.message()).setMost(most);
         return ask(ServerRequest.newBuilder().setGetTotals(asked), within)
-                .thenApply(reply -> reply.getTotalsRead().getTotalsList().stream().findFirst());
+                .thenApply(reply -> reply.getTotalsRead().getTotalsList());
     }
 
     /// Gives up the mounts of these nodes, and returns all mounts that are still there.

@@ -16,6 +16,7 @@ import dev.cairn.tier.agent.Schedule.Run;
 import dev.cairn.tier.copy.Copier;
 import dev.cairn.tier.copy.KeptInodes;
 import dev.cairn.tier.copy.ObjectLocks;
+import dev.cairn.tier.health.Terms;
 import dev.cairn.tier.reclaim.BucketSweep;
 import dev.cairn.tier.reclaim.Expiry;
 import dev.cairn.tier.reclaim.HistorySweep;
@@ -66,6 +67,9 @@ public final class Jobs implements Core.Worker<Event, Effect> {
         copier = new Copier(this.context);
         history = new HistorySweep(this.context);
         releaser = new Releaser(context);
+        if (once) {
+            Terms.publish(context, policy.get(), true);
+        }
         single = once ? new SingleRun(context) : null;
     }
 
@@ -110,7 +114,10 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                 case COPY -> copy(run.freeBytesMin() > 0, events);
                 case RELEASE -> release(run.freeBytesMin(), events);
                 case UPKEEP -> upkeep();
-                case DAMAGE -> countDamage();
+                case DAMAGE -> {
+                    Terms.publish(context, policy.get(), false);
+                    yield countDamage();
+                }
                 case VERIFY -> verify();
                 case HISTORY -> {
                     keep.refresh();
@@ -134,7 +141,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
 
     private boolean copy(boolean hurry, Consumer<Event> events) throws IOException {
         var wanted = policy.get().copy();
-        try (var batch = context.batches().next(hurry ? Duration.ZERO : wanted.after(), wanted.fingerprint())) {
+        try (var batch = context.batches().next(wanted, hurry)) {
             if (batch == null) {
                 if (context.batches().isEmpty()) {
                     status.works(Task.UPLOADING);

@@ -18,7 +18,7 @@ final class SingleRun {
     SingleRun(TierContext context) throws IOException {
         this.context = context;
         beganSeconds = context.nowSeconds();
-        context.batches().retryNow();
+        context.batches().beginSingleRun();
     }
 
     /// Call it when this agent has no batch, and can get none.

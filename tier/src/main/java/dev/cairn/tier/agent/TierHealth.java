@@ -8,6 +8,7 @@ import dev.cairn.proto.TierReport;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.Batches;
+import dev.cairn.tier.DirectoryEntry;
 import dev.cairn.tier.KeepFile;
 import dev.cairn.tier.KeepRules;
 import dev.cairn.tier.MountedVolume;
@@ -17,6 +18,9 @@ import dev.cairn.tier.SettingsBackup;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.TierFile;
+import dev.cairn.tier.health.Backlog;
+import dev.cairn.tier.health.MountedTier;
+import dev.cairn.tier.health.TierFinding;
 import dev.cairn.tier.reclaim.ExpiryClock;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.HistoryPolicy;
@@ -69,6 +73,7 @@ public final class TierHealth {
             dir.requireIndex(policy, tier);
             PolicyAdvice.of(dir, policy).forEach(warning -> report.addWarnings(dir.policyFile() + ": " + warning));
             health.describeKeeping(policy);
+            health.describeBacklog();
             for (var other : dir.sharedWith()) report.addWarnings(sharedWith(dir.name(), other));
             Batches.unfinished(volume, volume.state(dir.name()), policy.copy().fingerprint(),
                     change -> health.count(change, policy.copy()));
@@ -111,6 +116,21 @@ public final class TierHealth {
             }
         }
         return copies;
+    }
+
+    private void describeBacklog() throws IOException {
+        var backlog = new Backlog(tier);
+        var standing = backlog.measure(new MountedTier(volume, volume.state(tier.name())), Instant.now().getEpochSecond());
+        report.setStanding(standing);
+        for (var row : backlog.busyFiles()) {
+            var path = volume.path(row.getIno());
+            if (path != null || DirectoryEntry.of(row.getDir(), row.getPath()).holder(volume) != 0) {
+                report.addUnprotected(volume.root + "/" + (path != null ? path : row.getPath().toStringUtf8()));
+            }
+        }
+        // The description of the history reports its locks, by the policy as it is now.
+        TierFinding.of(standing).stream().filter(finding -> finding != TierFinding.LOCKS_EXPIRING)
+                .forEach(finding -> report.addProblems(finding.what(tier.name(), standing) + "; " + finding.action(tier.name())));
     }
 
     private void describeHistory(HistoryPolicy policy) throws IOException {

@@ -1,12 +1,14 @@
 package dev.cairn.tier.copy;
 
 import dev.cairn.block.Formats;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.AgentStatus.Task;
 import dev.cairn.tier.Batches;
 import dev.cairn.tier.Batches.Batch;
 import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.DirectoryEntry;
 import dev.cairn.tier.Layout;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.Policy;
@@ -46,12 +48,14 @@ import org.slf4j.LoggerFactory;
 ///     write down the keys of the new and the replaced objects -> store -> note the copy in each file -> write the catalogue
 ///         -> delete what nobody needs -> the batch is done
 ///
-/// A copy is noted only if the file still has the data_version that it had before it was read. After a kill at any point, the next
+/// A copy is noted only if the file had one data_version all the while it was read. After a kill at any point, the next
 /// agent does the whole batch again, and deletes the objects that were written down and that no file refers to.
 public final class Copier {
     private static final Logger LOG = LoggerFactory.getLogger(Copier.class);
     /// Batches between two looks at whether the catalogue has many small objects.
     private static final int COMPACT_EVERY = 100;
+    /// So often a small file is read, or a note is written, before the file counts as busy.
+    private static final int TRIES = 4;
 
     private final TierContext context;
     private final Volume volume;
@@ -85,6 +89,8 @@ public final class Copier {
             }
         }
         new PathChanges(context, wanted).follow(batch);
+        var successors = new Successors(context, batch, wanted);
+        successors.addToBatch();
         var retained = new ArrayList<Long>();
         var files = select(batch, wanted, retained);
         for (var upload : share(batch, files.get(Step.COPY))) {
@@ -97,7 +103,7 @@ public final class Copier {
         }
         new ObjectLocks(context).lock(batch, retained);
         new Repacking(context).repack(batch, users);
-        if (!writeCatalogue(batch)) {
+        if (!writeCatalogue(batch, successors)) {
             batch.loose.forEach(batch::putOff);
         } else if (!context.history().get().keeps()) {
             new Collector(context).deleteUnused(batch, users);
@@ -214,7 +220,11 @@ public final class Copier {
             return;
         }
         try {
-            if (upload.isPack() || needsCopy(volume.file(first.ino()), first.version())) {
+            var now = upload.isPack() ? first : volume.file(first.ino());
+            if (needsCopy(now, first.version())) {
+                if (now.version() != first.version()) {
+                    throw new FileContents.Changed();
+                }
                 store(batch, upload, progress);
             }
         } catch (IOException e) {
@@ -228,7 +238,8 @@ public final class Copier {
 
     /// The file may have been in two batches, and another agent was faster.
     private boolean needsCopy(TierFile file, long version) {
-        return file != null && file.version() == version && !tier.hasCurrentCopy(file);
+        var copy = file == null ? null : tier.copy(file);
+        return file != null && (copy == null || copy.version() < version || (file.version() == version && !tier.hasCurrentCopy(file)));
     }
 
     /// Trouble with one file or object postpones these files. An empty object of the catalogue shows whether the store as a whole fails.
@@ -243,7 +254,9 @@ public final class Copier {
         for (var file : files) {
             if (tier.damage(file) != null) {
                 LOG.warn("the damaged copy of inode {} is not replaced yet: {}", file.ino(), Reason.of(why));
-            } else if (!(why instanceof FileContents.Changed)) {
+            } else if (why instanceof FileContents.Changed) {
+                batch.busy(file);
+            } else {
                 batch.putOff(file.ino(), why);
             }
         }
@@ -267,34 +280,46 @@ public final class Copier {
 
     private boolean note(Batch batch, TierFile seen, TierCopy copy) throws IOException {
         long ino = seen.ino();
-        // A second try is needed when another agent moves the old copy at this moment.
-        for (int tries = 0; tries < 2; tries++) {
+        var change = batch.changes.get(ino);
+        // A try fails when the file changes, or another agent moves the old copy, at this moment.
+        for (int tries = 0; tries < TRIES; tries++) {
             // All other notes of a tier follow that of its copy, and the write is refused if one has come.
             var file = tries == 0 && seen.notes().isEmpty() ? seen : volume.file(ino);
             if (!needsCopy(file, copy.version())) {
+                if (file == null && DirectoryEntry.of(change.getDir(), change.getPath()).holder(volume) != 0) {
+                    batch.busy(seen);
+                }
                 return false;
             }
             batch.writeDown(Stream.ofNullable(tier.copy(file)).map(TierCopy::object).toList());
             if (batch.note(ino, tier.copied(file, copy, context.nowSeconds()))) {
+                batch.noted.put(ino, copy);
                 context.status().copiedFiles.incrementAndGet();
                 context.status().copiedBytes.addAndGet(copy.size());
                 return true;
             }
         }
-        batch.later(ino);
+        if (Objects.requireNonNullElse(volume.file(ino), seen).version() == seen.version()) {
+            batch.later(ino);
+        } else {
+            batch.busy(seen);
+        }
         return false;
     }
 
     private Map<TierFile, TierCopy> storePack(Batch batch, String object, List<TierFile> files, Runnable progress) throws IOException {
         var copies = new LinkedHashMap<TierFile, TierCopy>();
         try (var arena = Arena.ofShared()) {
-            var pack = arena.allocate(files.stream().mapToLong(TierFile::size).sum());
+            long unread = files.stream().mapToLong(TierFile::size).sum();
+            // Files may have grown since they were planned.
+            var pack = arena.allocate(Math.min(2 * unread + Sizes.BLOCK_BYTES, Upload.PACK_BYTES));
             long end = 0;
             for (var file : files) {
-                try (var source = new FileContents(context, file, false, progress)) {
-                    source.read(0, pack.asSlice(end, file.size()));
-                    copies.put(file, new TierCopy(file.version(), file.size(), object, end, PartSums.whole(source.sums)));
-                    end += file.size();
+                unread -= file.size();
+                try {
+                    var copy = readSmall(file, object, pack.asSlice(0, pack.byteSize() - unread), end, progress);
+                    copies.put(file, copy);
+                    end += copy.size();
                 } catch (IOException e) {
                     putOff(batch, List.of(file), e);
                 }
@@ -304,6 +329,21 @@ public final class Copier {
             }
         }
         return copies;
+    }
+
+    private TierCopy readSmall(TierFile planned, String object, MemorySegment pack, long offset, Runnable progress) throws IOException {
+        var file = planned;
+        for (int tries = 1; ; tries++) {
+            try (var source = new FileContents(context, file, false, progress)) {
+                source.read(0, pack.asSlice(offset, file.size()));
+                return new TierCopy(file.version(), file.size(), object, offset, PartSums.whole(source.sums));
+            } catch (FileContents.Changed e) {
+                file = volume.file(file.ino());
+                if (tries == TRIES || file == null || file.size() == 0 || offset + file.size() > pack.byteSize()) {
+                    throw e;
+                }
+            }
+        }
     }
 
     private TierCopy storeFile(String object, TierFile file, Runnable progress) throws IOException {
@@ -327,26 +367,29 @@ public final class Copier {
     }
 
     /// Returns whether the catalogue has every inode of the batch. The seq comes first: whatever is looked at later has at least that.
-    private boolean writeCatalogue(Batch batch) throws IOException {
+    private boolean writeCatalogue(Batch batch, Successors successors) throws IOException {
         long seq = volume.commit();
-        var inodes = new ArrayList<CatalogueInode>();
+        var described = new LinkedHashMap<Long, CatalogueInode>();
         for (long ino : batch.changes.keySet()) {
             try {
-                inodes.add(volume.describe(ino, seq, tier));
+                described.put(ino, volume.describe(ino, seq, tier));
             } catch (IOException e) {
                 batch.putOff(ino, e);
             }
         }
-        boolean complete = inodes.size() == batch.changes.size();
-        if (!inodes.isEmpty()) {
-            var parents = addParents(batch, inodes, seq);
-            HistorySweep.added(context, catalogue.write(inodes), inodes);
-            cataloguedDirectories.addAll(parents);
+        var inodes = new ArrayList<>(described.values());
+        var parents = addParents(batch, inodes, seq);
+        inodes.forEach(line -> described.put(line.getIno(), line));
+        successors.keepNames(described);
+        if (!described.isEmpty()) {
+            var lines = List.copyOf(described.values());
+            HistorySweep.added(context, catalogue.write(lines), lines);
+            parents.stream().filter(described::containsKey).forEach(cataloguedDirectories::add);
         }
-        return complete;
+        return described.keySet().containsAll(batch.changes.keySet());
     }
 
-    /// A busy directory is never quiet long enough to get into a batch, and a restore would not find the files below it.
+    /// A busy directory gets into a batch much later than its files, and a restore would not find the files below it.
     private Set<Long> addParents(Batch batch, List<CatalogueInode> lines, long seq) {
         var parents = new HashSet<Long>();
         for (int i = 0; i < lines.size(); i++) {

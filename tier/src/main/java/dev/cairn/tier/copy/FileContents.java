@@ -109,7 +109,9 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
         if (!fromBucket.isEmpty()) {
             readArchived(fromBucket, offset, into);
         }
-        online.requireNothingLost();
+        if (online.requireNothingLost() != file.version()) {
+            throw new Changed();
+        }
         PartSums.sum(sums, layout, offset, into);
         progress.run();
     }

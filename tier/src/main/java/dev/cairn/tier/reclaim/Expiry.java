@@ -1,12 +1,16 @@
 package dev.cairn.tier.reclaim;
 
 import dev.cairn.proto.BatchLine;
+import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.proto.Note;
+import dev.cairn.tier.DirectoryEntry;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierFile;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /// Gives the files that were deleted longer ago than the policy keeps them to batches. A batch first forgets such a file, which then
@@ -14,15 +18,23 @@ import java.util.concurrent.atomic.AtomicBoolean;
 public record Expiry(TierContext context) {
     public void round(Duration keep) throws IOException {
         long before = keep.isZero() ? context.nowSeconds() : expiredBefore(keep);
+        var unfinished = new HashSet<Long>();
+        context.batches().removedNames().forEach(line -> unfinished.add(line.getChange().getIno()));
         var queue = context.batches().new Queue();
         context.volume().deleted(0, 0, row -> {
             var file = TierFile.of(row);
             var notes = context.tier().forgotten(file).getNotesList().stream().map(Note::getName).toList();
             var copy = context.tier().copy(file);
             var line = BatchLine.newBuilder().setDeleted(file.ino()).addAllNotes(notes).setLoose(copy == null ? "" : copy.object());
-            return row.getDeletedSec() <= before && (notes.isEmpty() || queue.add(line.build()));
+            return row.getDeletedSec() <= before && (notes.isEmpty() || awaitsSuccessor(row, unfinished) || queue.add(line.build()));
         });
         queue.flush();
+    }
+
+    /// The catalogue needs a replaced file until the file that has its name now has a copy.
+    private boolean awaitsSuccessor(ListDeletedReply.Row deleted, Set<Long> unfinished) throws IOException {
+        return unfinished.contains(deleted.getIno())
+                && new DirectoryEntry(deleted.getDir(), deleted.getName()).holder(context.volume()) != 0;
     }
 
     private long expiredBefore(Duration keep) throws IOException {

@@ -27,8 +27,9 @@ final class ReleaseRules {
         return Math.max(policy.wanted(space.totalBytes(), space.freeBytes()), freeBytesMin - space.freeBytes());
     }
 
+    /// A write enters the index with its new copy. The ctime does not count, because a link or a rename uses no contents.
     static long usedSeconds(TierFile file) {
-        return Math.max(0, Math.max(file.changedSeconds(), file.readSeconds()));
+        return Math.max(0, file.readSeconds());
     }
 
     static Step decide(Tier tier, TierFile file, long listedSeconds, int copiesMin) {

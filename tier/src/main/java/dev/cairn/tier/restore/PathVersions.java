@@ -9,7 +9,6 @@ import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.Timeline;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -81,7 +80,7 @@ public final class PathVersions {
         var found = CatalogueInode.newBuilder().setIno(CatalogueTree.ROOT).build();
         for (var name : names) {
             found = claimants(found.getIno(), name).stream().map(replayed::get)
-                    .max(Comparator.comparingLong(CatalogueInode::getSeq).thenComparingLong(CatalogueInode::getIno)).orElse(none);
+                    .max(CatalogueTree.CLAIMS).orElse(none);
         }
         return Selection.isDirectory(found) ? none : found;
     }

@@ -9,6 +9,7 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.Comparator;
 import java.util.HexFormat;
 import java.util.Iterator;
 import java.util.List;
@@ -25,6 +26,10 @@ public final class CatalogueTree implements AutoCloseable {
     private static final long LEFT_FREE_BYTES_MAX = 2L << 30;
     /// S3 refuses a client whose clock differs by more.
     public static final long CLOCK_SKEW_MILLIS = 15 * 60_000;
+
+    /// Of the lines that have one name, the greatest gets it.
+    public static final Comparator<CatalogueInode> CLAIMS = Comparator.comparing((CatalogueInode line) -> !lacksContents(line))
+            .thenComparingLong(CatalogueInode::getSeq).thenComparingLong(CatalogueInode::getIno);
 
     private final MVStore tree;
     /// The last line of each inode.
@@ -197,8 +202,22 @@ public final class CatalogueTree implements AutoCloseable {
             var inode = all.next();
             for (var name : inode.getNamesList())
                 // The line of a file that has lost its name to another one may come in a later batch.
-                names.merge(key(name.getDir(), name.getName()), inode.getIno(), (other, own) -> parse(inodes.get(other)).getSeq() > inode.getSeq() ? other : own);
+                names.merge(key(name.getDir(), name.getName()), inode.getIno(), this::winner);
         }
+    }
+
+    /// Of two inodes with one name the later line wins, unless only the other has contents. Those count as older then.
+    private long winner(long one, long other) {
+        var claims = Stream.of(one, other).map(inodes::get).map(CatalogueTree::parse).sorted(CLAIMS).toList();
+        var winner = claims.getLast();
+        if (lacksContents(claims.getFirst()) && claims.getFirst().getSeq() >= winner.getSeq() && !winner.getCopy().isEmpty())
+            inodes.put(winner.getIno(), winner.toBuilder().setOlderCopy(winner.getCopy()).clearCopy().build().toByteArray());
+        return winner.getIno();
+    }
+
+    /// Whether a restore would have to call this file lost.
+    public static boolean lacksContents(CatalogueInode line) {
+        return line.getSize() > 0 && line.getCopy().isEmpty() && line.getOlderCopy().isEmpty();
     }
 
     private static String key(long dir, String name) {

@@ -46,7 +46,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// A volume in memory, with one directory. It refuses what a real one refuses, and knows the true contents of every block.
-final class ModelVolume implements Volume {
+class ModelVolume implements Volume {
     private static final Logger LOG = LoggerFactory.getLogger(ModelVolume.class);
     static final int BLOCK = 4096;
     static final int DEVICE_BLOCKS = 48;
@@ -225,10 +225,17 @@ final class ModelVolume implements Volume {
     }
 
     @Override
+    public long lookUp(long dir, ByteString name) {
+        long ino = Long.parseLong(name.substring(1).toStringUtf8());
+        return live(ino) == null ? 0 : ino;
+    }
+
+    @Override
     public CatalogueInode describe(long ino, long atSeq, Tier tier) {
         var line = CatalogueInode.newBuilder().setIno(ino).setSeq(atSeq);
         if (live(ino) != null) {
             tier.describe(file(ino), line.setMode(0100644));
+            line.addNamesBuilder().setDir(ROOT).setName("f" + ino);
         }
         return line.build();
     }
@@ -293,7 +300,9 @@ final class ModelVolume implements Volume {
             }
 
             @Override
-            public void requireNothingLost() {}
+            public long requireNothingLost() {
+                return file.version;
+            }
 
             @Override
             public void recordDigest(Runnable progress) {}
@@ -357,7 +366,7 @@ final class ModelVolume implements Volume {
         return file.deleted || !file.seen().hasOffline();
     }
 
-    private static <T> boolean walk(Stream<T> rows, Visitor<T> visitor) throws IOException {
+    static <T> boolean walk(Stream<T> rows, Visitor<T> visitor) throws IOException {
         for (var row : rows.toList()) {
             if (!visitor.visit(row)) {
                 return true;
@@ -428,7 +437,7 @@ final class ModelVolume implements Volume {
     }
 
     @Override
-    public void filesBelow(long dir, Visitor<ListChangesReply.Row> visitor) {
+    public void filesBelow(long dir, Visitor<ListChangesReply.Row> visitor) throws IOException {
         throw new UnsupportedOperationException("the model has no directories");
     }
 

@@ -12,6 +12,7 @@ import dev.cairn.text.Bytes;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.agent.TierHealth;
+import dev.cairn.tier.health.TierFinding;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -57,6 +58,9 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         if (excludes(tier)) print("left out   %s%s (%s) that the policy does not select%s", tier.getExcludedIncomplete() ? "at least " : "",
                 files(tier.getExcludedFiles()), Bytes.human(tier.getExcludedBytes()), tier.getExcludedIncomplete() ? ": --all counts them" : "");
         print("state      %s", state(tier));
+        if (tier.hasStanding()) print("lag        %s; the limit is %s", TierFinding.lagText(tier.getStanding()),
+                Ages.text(Duration.ofSeconds(tier.getStanding().getLagLimitSeconds())));
+        tier.getUnprotectedList().forEach(path -> print("busy       %s is unprotected: it changed while it was read", path));
         if (tier.getVerifiedSec() == 0) advise("verified   never: 'cairn tier verify %s DIR' does it", tier.getName());
         else print("verified   %s: looked for %s, and read %s", Instant.ofEpochSecond(tier.getVerifiedSec()), files(tier.getVerifiedFiles()),
                 Bytes.human(tier.getVerifiedReadBytes()));

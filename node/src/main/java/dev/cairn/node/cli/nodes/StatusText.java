@@ -13,6 +13,7 @@ import dev.cairn.proto.Space;
 import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
+import dev.cairn.tier.health.TierFinding;
 import dev.cairn.transaction.mount.MountStatus;
 import java.time.Duration;
 import java.time.Instant;
@@ -201,6 +202,9 @@ final class StatusText {
             add("tier", tier.getName() + (!tier.hasCopiedFiles() ? ""
                     : ", %s (%s) copied".formatted(count(tier.getCopiedFiles(), "file"), Bytes.human(tier.getCopiedBytes())))
                     + (!agents.isEmpty() ? ", agent on " + agents : cluster.getServerAnswers() ? ", no agent runs" : ", agents unknown"));
+            if (tier.getStanding().getLagSeconds() > 0) {
+                add("", TierFinding.lagText(tier.getStanding()));
+            }
         }
     }
 

@@ -1,0 +1,77 @@
+package dev.cairn.tier.health;
+
+import dev.cairn.proto.TierTerms;
+import dev.cairn.text.Json;
+import dev.cairn.tier.Batches;
+import dev.cairn.tier.Policy;
+import dev.cairn.tier.TierContext;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import org.jspecify.annotations.NullMarked;
+
+/// Keeps the tier's file `terms`, which tells nodes what the policy promises and how often agents run.
+@NullMarked
+public final class Terms {
+    private static final String FILE = "terms";
+    private static final Duration LAG_LIMIT = Duration.ofHours(1);
+    /// A timer counts as daily until its runs show a longer pause.
+    private static final Duration TIMER_PAUSE_MIN = Duration.ofDays(1);
+    /// The recorded runs span more than a week, so they include the pause of a weekend.
+    private static final Duration RUNS_APART = Duration.ofHours(12);
+    private static final int RUNS_MAX = 16;
+
+    private Terms() {}
+
+    /// Writes the file only if something has changed.
+    ///
+    /// @param once the agent ends when its work is done
+    public static void publish(TierContext context, Policy policy, boolean once) throws IOException {
+        var before = new MountedTier(context.volume(), context.state()).read(FILE, TierTerms.newBuilder()).build();
+        long now = context.nowSeconds();
+        var terms = of(policy);
+        terms.setLockSinceSec(terms.getLockKeepSec() == before.getLockKeepSec() ? Math.min(now, before.getLockSinceSec()) : now);
+        if (once) {
+            var runs = new ArrayList<>(before.getSingleRunsSecList());
+            runs.removeIf(began -> began > now);
+            if (runs.isEmpty() || now - runs.getLast() >= RUNS_APART.toSeconds()) {
+                runs.add(now);
+            }
+            terms.addAllSingleRunsSec(runs.subList(Math.max(0, runs.size() - RUNS_MAX), runs.size()));
+        }
+        if (!terms.build().equals(before)) {
+            context.state().replace(FILE, Json.sparse(terms));
+        }
+    }
+
+    private static TierTerms.Builder of(Policy policy) {
+        var every = policy.verify().every();
+        return TierTerms.newBuilder().setCopyAfterSec(policy.copy().after().toSeconds())
+                .setMaxDelaySec(policy.copy().maxDelay().toSeconds()).setWarnAfterSec(policy.copy().warnAfter().toSeconds())
+                .setVerifyEverySec(every == null ? 0 : every.toSeconds())
+                .setLockKeepSec(policy.history().locks() ? policy.history().lockedKeep().toSeconds() : 0);
+    }
+
+    /// Until an agent has written the file, the defaults of a policy hold. An agent of an earlier version may run from a timer.
+    static TierTerms read(TierView view) throws IOException {
+        var terms = view.read(FILE, TierTerms.newBuilder());
+        if (terms.getMaxDelaySec() == 0) {
+            terms.setCopyAfterSec(Duration.ofMinutes(1).toSeconds()).setMaxDelaySec(Duration.ofHours(1).toSeconds());
+            if (!view.lines(Batches.PLACE).isEmpty()) {
+                terms.addSingleRunsSec(0);
+            }
+        }
+        return terms.build();
+    }
+
+    static long lagLimitSeconds(TierTerms terms) {
+        if (terms.getWarnAfterSec() != 0) {
+            return terms.getWarnAfterSec();
+        }
+        long pause = TIMER_PAUSE_MIN.toSeconds();
+        for (int i = 1; i < terms.getSingleRunsSecCount(); i++) {
+            pause = Math.max(pause, terms.getSingleRunsSec(i) - terms.getSingleRunsSec(i - 1));
+        }
+        return terms.getSingleRunsSecCount() == 0 ? LAG_LIMIT.toSeconds() : pause * 3 / 2;
+    }
+}

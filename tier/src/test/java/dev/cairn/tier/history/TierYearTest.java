@@ -1,0 +1,12 @@
+package dev.cairn.tier.history;
+
+import org.junit.jupiter.api.Tag;
+
+/// Plays each [Year] to its end.
+@Tag("slow")
+class TierYearTest extends BusyProgramsTest {
+    @Override
+    int days() {
+        return 366;
+    }
+}

@@ -1,0 +1,269 @@
+package dev.cairn.tier.history;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.proto.CatalogueInode;
+import dev.cairn.proto.CatalogueName;
+import dev.cairn.proto.TierStanding;
+import dev.cairn.tier.Batches;
+import dev.cairn.tier.Policy;
+import dev.cairn.tier.Tier;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.Volume;
+import dev.cairn.tier.agent.Jobs;
+import dev.cairn.tier.agent.Schedule;
+import dev.cairn.tier.health.Backlog;
+import dev.cairn.tier.health.MountedTier;
+import dev.cairn.tier.health.TierFinding;
+import dev.cairn.tier.store.Bucket;
+import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.ObjectStore;
+import java.io.IOException;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.InstantSource;
+import java.util.ArrayList;
+import java.util.EnumSet;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.BinaryOperator;
+
+/// One seeded year of [Programs], an agent with its real jobs, and a node that watches. Time passes in steps from seconds to days. Agents
+/// stop, the store goes away, a file changes during every read, and clocks jump.
+///
+/// * After every step each due change has its copy, or health says otherwise. Without a fault health says nothing.
+/// * After every object of the catalogue, a restore has each path that has always existed, with the contents of one moment.
+/// * Requests to the store stay in proportion to the changes.
+final class Year {
+    private enum Fault { NONE, AGENT_STOPPED, STORE_AWAY, UPLOADS_REFUSED, FILE_NEVER_RESTS, AGENT_CLOCK }
+
+    private static final Tier TIER = new Tier("cold", 255);
+    private static final long DAY = Duration.ofDays(1).toSeconds();
+    private static final int WRITES_PER_CHANGE_MAX = 2;
+
+    private final SplittableRandom random;
+    private final Policy policy;
+    private final boolean fromTimer;
+    private long millis = 1_800_000_000_000L;
+    private long agentAheadMillis;
+    private final InstantSource clock = () -> Instant.ofEpochMilli(millis);
+    private final Turns turns = new Turns();
+    private final FeedVolume volume = new FeedVolume(turns, clock);
+    private final ModelStore store = new ModelStore(clock);
+    private final Programs programs;
+    private final Backlog node = new Backlog(TIER);
+    /// By inode and version, when it was written. Versions leave when the catalogue has them.
+    private final Map<Long, TreeMap<Long, Long>> uncopied = new TreeMap<>();
+    /// The lines of the catalogue that have a name.
+    private final Map<CatalogueName, CatalogueInode> named = new HashMap<>();
+    private final Set<String> restorable = new TreeSet<>();
+    private final Map<String, Integer> requests = new TreeMap<>();
+    private final Set<TierFinding> findings = EnumSet.noneOf(TierFinding.class);
+    private Jobs agent;
+    private Fault fault = Fault.NONE;
+    private long faultEndedSeconds;
+    private int soundRuns;
+    private long ranSeconds;
+    private long tendedSeconds;
+
+    /// The first seed has the policy of a new tier.
+    Year(long seed) {
+        random = new SplittableRandom(seed);
+        fromTimer = seed % 3 == 0;
+        policy = Policy.parse(Policy.text(255, Bucket.of("s3://model", "", "us-east-1", "", ""), true) + (seed == 1 ? "" : """
+                copy { after = %s, except = [%s] }
+                release.after = %s
+                history { keep = %s, lock = %s }
+                deleted.keep = %s
+                """.formatted(any("0", "15 seconds", "10 minutes", "6 hours"), any("", "\"*.tmp\""), any("never", "0", "20 days"),
+                any("0", "8 days", "30 days"), any("none", "compliance"), any("0", "3 days"))));
+        volume.states.put(TIER, new ModelState(volume, turns));
+        volume.written = ino -> uncopied.computeIfAbsent(ino, _ -> new TreeMap<>()).put(volume.file(ino).version(), seconds());
+        volume.whileRead = ino -> {
+            for (var path : List.of("logs/app.log", "home/database")) {
+                if (ino == volume.find(path) && (fault == Fault.FILE_NEVER_RESTS || random.nextInt(20) == 0)) {
+                    volume.write(path);
+                }
+            }
+        };
+        programs = new Programs(volume, random.split());
+    }
+
+    private String any(String... choices) {
+        return choices[random.nextInt(choices.length)];
+    }
+
+    private long seconds() {
+        return millis / 1000;
+    }
+
+    /// Returns what happened, in one line.
+    String play(int days) throws IOException {
+        long end = seconds() + days * DAY;
+        int steps = 0;
+        for (; seconds() < end; steps++) {
+            if (steps > 10 && random.nextInt(fault == Fault.NONE ? 30 : 10) == 0) {
+                changeFault();
+            }
+            millis += 1000 * (1 + random.nextLong(List.of(30L, 1200L, DAY, DAY).get(random.nextInt(4))));
+            if (random.nextInt(200) == 0) {
+                setClocksBack();
+            }
+            programs.keepBusy();
+            programs.doOneThing();
+            volume.commit();
+            if (fault != Fault.AGENT_STOPPED && (!fromTimer || seconds() - ranSeconds > DAY / 2)) {
+                runAgent();
+                // A step skips the hours in which a real agent would have tried its deferred lines again.
+                if (fault == Fault.NONE && !volume.state(TIER.name()).list(Batches.DIR).isEmpty()) {
+                    millis += Batches.AGAIN_AFTER.toMillis();
+                    runAgent();
+                }
+            }
+            judgeHealth();
+        }
+        assertThat(restorable).containsAll(Programs.LASTING);
+        assertThat((long) requests.get("put")).as("uploads").isLessThan(WRITES_PER_CHANGE_MAX * volume.changes);
+        assertThat(volume.file(volume.find("backup/daily.0/old")).hasOffline()).as("a file that is only linked is released")
+                .isEqualTo(policy.release().after() != null);
+        return "%d steps, %d changes, requests %s, findings %s".formatted(steps, volume.changes, requests, findings);
+    }
+
+    private void changeFault() {
+        fault = fault == Fault.NONE ? Fault.values()[1 + random.nextInt(Fault.values().length - 1)] : Fault.NONE;
+        store.away = fault == Fault.STORE_AWAY;
+        store.refused = fault == Fault.UPLOADS_REFUSED ? "packs/" : "nothing";
+        agentAheadMillis = fault == Fault.AGENT_CLOCK ? 1000 * List.of(365 * DAY, -365 * DAY, 7200L, -40L).get(random.nextInt(4)) : 0;
+        faultEndedSeconds = seconds();
+        soundRuns = 0;
+        agent = random.nextBoolean() ? null : agent;
+    }
+
+    private void setClocksBack() {
+        millis -= Duration.ofHours(2).toMillis();
+        faultEndedSeconds = seconds() + Duration.ofHours(2).toSeconds();
+        soundRuns = 0;
+    }
+
+    private void runAgent() throws IOException {
+        if (agent == null || fromTimer) {
+            var context = TierContext.of(volume, TIER, watchedStore(), () -> clock.instant().plusMillis(agentAheadMillis), random.split());
+            agent = new Jobs(context, () -> policy, fromTimer, _ -> {});
+        }
+        ranSeconds = seconds();
+        try {
+            run(Schedule.Job.UPKEEP);
+            run(Schedule.Job.COPY);
+            run(Schedule.Job.RELEASE);
+            if (!fromTimer) {
+                run(Schedule.Job.DAMAGE);
+            }
+            // A pass reads the whole catalogue, so only the renewal of locks gets one more often than every ten days.
+            if (seconds() - tendedSeconds > 10 * DAY || standing().getLocksExpiring()) {
+                run(Schedule.Job.HISTORY);
+                tendedSeconds = seconds();
+            }
+            run(Schedule.Job.VERIFY);
+        } catch (IOException e) {
+            assertThat(fault).as("the cause of %s", e).isNotEqualTo(Fault.NONE);
+        }
+        soundRuns += fault == Fault.NONE && seconds() > faultEndedSeconds + 1200 ? 1 : 0;
+    }
+
+    private void run(Schedule.Job job) throws IOException {
+        var events = new ArrayList<Schedule.Event>();
+        int rounds = 0;
+        do {
+            assertThat(rounds++).as("rounds of %s without a rest", job).isLessThan(100);
+            agent.perform(new Schedule.Run(job, 0), events::add);
+            // Without copy.after an agent follows a file that never rests for ever.
+        } while (events.getLast().equals(new Schedule.Ended(job, Schedule.Outcome.MORE))
+                && !(rounds > 20 && fault == Fault.FILE_NEVER_RESTS && policy.copy().after().isZero()));
+    }
+
+    /// Counts the requests. Programs go on during an upload.
+    private ObjectStore watchedStore() {
+        return (ObjectStore) Proxy.newProxyInstance(getClass().getClassLoader(), new Class<?>[] {ObjectStore.class}, (_, method, args) -> {
+            requests.merge(method.getName(), 1, Integer::sum);
+            var stored = method.getName().equals("put") ? (String) args[0] : "";
+            try {
+                millis += stored.isEmpty() ? 0 : 1;
+                var result = method.invoke(store, args);
+                if (stored.startsWith("packs/") && random.nextInt(3) == 0) {
+                    programs.doOneThing();
+                } else if (stored.startsWith("catalogue/") || method.getName().equals("delete")) {
+                    judgeRestore();
+                }
+                return result;
+            } catch (InvocationTargetException e) {
+                throw e.getCause();
+            }
+        });
+    }
+
+    private void judgeRestore() {
+        named.clear();
+        store.catalogue.values().stream().filter(line -> line.getMode() != 0)
+                .forEach(line -> line.getNamesList().forEach(name -> named.merge(name, line, BinaryOperator.maxBy(CatalogueTree.CLAIMS))));
+        for (var path : Programs.LASTING) {
+            var line = restored(path);
+            var copy = TierCopy.of(line);
+            if (copy == null) {
+                assertThat(restorable.contains(path)).as("a restore lacks %s, with %s", path, fault).isFalse();
+                continue;
+            }
+            restorable.add(path);
+            byte[] pack = Objects.requireNonNull(store.objects.get(copy.object()), () -> "the copy of " + path + " has been deleted");
+            byte expected = FeedVolume.byteOf(line.getIno(), copy.version());
+            if (pack[(int) copy.offset()] != expected || pack[(int) copy.offset() + 1] != expected) {
+                throw new AssertionError("the copy of " + path + " is not that of one moment");
+            }
+        }
+    }
+
+    private CatalogueInode restored(String path) {
+        var line = CatalogueInode.newBuilder().setIno(Volume.ROOT).build();
+        for (var name : path.split("/", -1)) {
+            line = named.getOrDefault(CatalogueName.newBuilder().setDir(line.getIno()).setName(name).build(),
+                    CatalogueInode.getDefaultInstance());
+        }
+        return line;
+    }
+
+    private TierStanding standing() throws IOException {
+        return node.measure(new MountedTier(volume, volume.state(TIER.name())), seconds());
+    }
+
+    private void judgeHealth() throws IOException {
+        var standing = standing();
+        var found = TierFinding.of(standing);
+        findings.addAll(found);
+        assertThat(soundRuns < 2 ? List.of() : found).as("alarms without a fault: %s", standing).isEmpty();
+        assertThat(fault == Fault.FILE_NEVER_RESTS && seconds() == ranSeconds && seconds() > faultEndedSeconds + DAY
+                && found.contains(TierFinding.BEHIND)).as("a busy file delays others").isFalse();
+        uncopied.keySet().removeIf(ino -> volume.file(ino) == null);
+        for (var file : uncopied.entrySet()) {
+            long ino = file.getKey();
+            var versions = file.getValue();
+            var copy = TierCopy.of(store.catalogue.getOrDefault(ino, CatalogueInode.getDefaultInstance()));
+            versions.headMap(copy == null ? 0 : copy.version(), true).clear();
+            if (!versions.isEmpty() && node.busyFiles().stream().noneMatch(row -> row.getIno() == ino)) {
+                long due = Math.min(volume.file(ino).changedSeconds() + policy.copy().after().toSeconds(),
+                        versions.firstEntry().getValue() + policy.copy().maxDelay().toSeconds());
+                assertThat(seconds() - due <= standing.getLagLimitSeconds() + 1 || found.contains(TierFinding.BEHIND))
+                        .as("health knows that %s (inode %d) has been due for %d s, with %s: %s", volume.path(ino), ino, seconds() - due,
+                                fault, standing).isTrue();
+            }
+        }
+        assertThat(volume.state(TIER.name()).list(Batches.DIR)).as("batches, with %s", fault).hasSizeLessThan(soundRuns < 2 ? 200 : 10);
+    }
+}
