@@ -190,4 +190,12 @@ class TierReportsTest extends OnTwoMounts {
         single.get();
         assertThat(run("tier status a").out()).contains("all is copied");
     }
+
+    @Test
+    void the_catalogue_does_not_take_the_last_room_of_its_scratch_directory() {
+        shell("mkdir disk; mount -t tmpfs -o size=1m,mode=755 disk disk; head -c 950K /dev/zero > disk/journal; put f 1K");
+        add("cold", "store");
+        agentRuns();
+        assertThat(fails("tier extract --list --scratch disk store")).contains("too little for the catalogue", "CAIRN_SCRATCH");
+    }
 }

@@ -224,6 +224,7 @@ class TierYesterdayTest {
             sh("! cat /dev/urandom > fill");
             assertThat(cairn(restore).err()).contains("cannot restore", "another disk");
             assertThat(home).isDirectoryNotContaining("glob:**/.cairn-version-*");
+            assertThat(cairn(restore + " --to ../got --scratch ../none").err()).contains("no scratch directory");
             cairn(restore + " --to ../got").orFail();
             sh("cmp f ../got");
         }

@@ -125,6 +125,10 @@ final class TierWatch implements AutoCloseable {
         var standing = backlogs.computeIfAbsent(tier, _ -> new Backlog(new Tier(tier.name(), tier.index().orElseThrow())))
                 .measure(view, Instant.now().getEpochSecond());
         summary.setStanding(standing);
+        for (var announcement : standing.getAnnouncementsList()) {
+            var parts = announcement.split(": ", 2);
+            conditions.add(new Condition(Condition.Name.HISTORY_EXPIRY, "in tier " + tier.name() + ", " + parts[0], parts[1]));
+        }
         for (var finding : TierFinding.of(standing)) {
             conditions.add(new Condition(switch (finding) {
                 case BEHIND -> Condition.Name.TIER_BEHIND;

@@ -137,6 +137,8 @@ public record Condition(Name name, String what, String action) {
         TIER_MISSING(Severity.WARNING, "'cairn tier add NAME URL DIR' with the tier's old name and store brings it back; then check its policy"),
         /// A tier has not been verified for twice `verify.every`.
         VERIFY_OVERDUE(Severity.WARNING, TierFinding.VERIFY_OVERDUE.action("NAME")),
+        /// A shorter time in a tier's policy, or a step of an agent's clock, changes when earlier versions are deleted.
+        HISTORY_EXPIRY(Severity.WARNING, "put the policy or the clock back within a week, or see 'cairn tier confirm --help'"),
         /// The locks of a tier's history end within `history.keep`.
         LOCKS_EXPIRING(Severity.WARNING, TierFinding.LOCKS_EXPIRING.action("NAME")),
         /// No agent runs, and readers wait for offline contents, or changes have been due for five minutes in a tier without a timer.

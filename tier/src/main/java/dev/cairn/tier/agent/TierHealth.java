@@ -92,8 +92,9 @@ public final class TierHealth {
         var keep = new KeepFile(state).read(policy, Instant.now().getEpochSecond());
         describeHistory(KeepRules.history(keep, policy));
         report.addAllWarnings(KeepRules.announcements(keep, tier.name()));
-        if (ExpiryClock.storeLag(state).isPositive()) {
-            report.addWarnings("the store's clock was " + Ages.text(ExpiryClock.storeLag(state))
+        var lag = ExpiryClock.storeLag(state, Instant.now());
+        if (lag.isPositive()) {
+            report.addWarnings("the store's clock was " + Ages.text(lag)
                     + " behind an agent's, and versions expire by the earlier one: correct the wrong clock");
         }
         var values = new TreeMap<String, String>();

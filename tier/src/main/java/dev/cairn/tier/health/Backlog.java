@@ -2,6 +2,7 @@ package dev.cairn.tier.health;
 
 import dev.cairn.proto.BatchLine;
 import dev.cairn.proto.HistoryPass;
+import dev.cairn.proto.KeepState;
 import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.SharedOut;
 import dev.cairn.proto.TierStanding;
@@ -10,6 +11,8 @@ import dev.cairn.proto.VerifyPass;
 import dev.cairn.text.Json;
 import dev.cairn.tier.Batches;
 import dev.cairn.tier.FeedCut;
+import dev.cairn.tier.KeepFile;
+import dev.cairn.tier.KeepRules;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
 import java.io.IOException;
@@ -57,6 +60,7 @@ public final class Backlog {
                 .setVerifiedSec(verified).setVerifyOverdue(every != 0 && unverified > every + Math.max(every, VERIFY_GRACE_MIN.toSeconds()))
                 .setHistoryKeepSec(history.getKeepSec()).setHistoryFromSec(history.getFromSec()).setHistoryVersions(history.getVersions())
                 .setHistoryBytes(history.getBytes()).setHistoryLockedUntilSec(history.getLockedUntilSec())
+                .addAllAnnouncements(KeepRules.announcements(view.read(KeepFile.NAME, KeepState.newBuilder()).build(), tier.name()))
                 .setLocksExpiring(terms.getLockKeepSec() != 0 && nowSeconds - terms.getLockSinceSec() > limit
                         && history.getLockedUntilSec() < nowSeconds + terms.getLockKeepSec()).build();
     }

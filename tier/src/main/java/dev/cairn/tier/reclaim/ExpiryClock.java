@@ -7,6 +7,7 @@ import dev.cairn.tier.TierState;
 import dev.cairn.tier.store.CatalogueTree;
 import java.io.IOException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
@@ -40,19 +41,24 @@ public record ExpiryClock(TierContext context) {
             }
             context.state().replace(READINGS, now + " " + stored);
         }
-        return Math.min(counted, now - storeLag(context.state()).toSeconds());
+        return Math.min(counted, now - lag(readings(context.state())).toSeconds());
     }
 
     /// Whether a clock that has gone back was corrected: it had been ahead of the store's, and is nearer to that now.
     boolean wasAheadOfStore() throws IOException {
         long[] seconds = readings(context.state());
-        return storeLag(context.state()).isPositive() && context.nowSeconds() >= seconds[1]
+        return lag(seconds).isPositive() && context.nowSeconds() >= seconds[1]
                 && context.nowSeconds() - seconds[1] < seconds[0] - context.nowSeconds();
     }
 
-    /// By how much the store's clock was last behind an agent's; zero for the usual skew.
-    public static Duration storeLag(TierState state) throws IOException {
+    /// By how much the store's clock has lately been behind this one. A reading from before a correction does not count.
+    public static Duration storeLag(TierState state, Instant now) throws IOException {
         long[] seconds = readings(state);
+        return Math.abs(now.getEpochSecond() - seconds[0]) < Duration.ofDays(2).toSeconds() ? lag(seconds) : Duration.ZERO;
+    }
+
+    /// Zero for the usual skew.
+    private static Duration lag(long[] seconds) {
         var lag = Duration.ofSeconds(seconds[0] - seconds[1]);
         return lag.toMillis() > CatalogueTree.CLOCK_SKEW_MILLIS ? lag : Duration.ZERO;
     }
