@@ -69,6 +69,7 @@ final class Year {
     private final Map<String, Integer> requests = new TreeMap<>();
     private final Set<TierFinding> findings = EnumSet.noneOf(TierFinding.class);
     private Jobs agent;
+    private ObjectStore reached = store;
     private Fault fault = Fault.NONE;
     private long faultEndedSeconds;
     private int soundRuns;
@@ -96,6 +97,12 @@ final class Year {
             }
         };
         programs = new Programs(volume, random.split());
+    }
+
+    /// Has a real server get each request that the model lets through.
+    Year on(ObjectStore real) {
+        reached = new MirroredStore(store, real);
+        return this;
     }
 
     private String any(String... choices) {
@@ -197,7 +204,7 @@ final class Year {
             var stored = method.getName().equals("put") ? (String) args[0] : "";
             try {
                 millis += stored.isEmpty() ? 0 : 1;
-                var result = method.invoke(store, args);
+                var result = method.invoke(reached, args);
                 if (stored.startsWith("packs/") && random.nextInt(3) == 0) {
                     programs.doOneThing();
                 } else if (stored.startsWith("catalogue/") || method.getName().equals("delete")) {
