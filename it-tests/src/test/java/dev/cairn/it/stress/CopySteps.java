@@ -126,7 +126,7 @@ final class CopySteps {
             machine.cairn("down", "--lazy", "--state", machine.state.dir()).orFail();
             machine.loseState();
         }
-        var latest = Collections.max(nodes.machines, Comparator.comparing(machine -> timeOfState(machine, disks.get(machine))));
+        var latest = Collections.max(nodes.machines, Comparator.comparing(machine -> eventOfState(machine, disks.get(machine))));
         run.note("on", latest.name);
         recoverOn(latest, Stream.concat(Stream.of("--accept-loss"), disks.get(latest).stream())).orFail();
         latest.found();
@@ -144,10 +144,10 @@ final class CopySteps {
         return machine.cairn(Stream.concat(Stream.of("recover", "--state", machine.state.dir().toString()), arguments).toArray());
     }
 
-    private static Instant timeOfState(Machine machine, List<String> disks) {
+    private static long eventOfState(Machine machine, List<String> disks) {
         var refusal = recoverOn(machine, disks.stream()).err();
         assertThat(refusal).contains("as it was at", "nothing has been changed");
-        return Instant.parse(refusal.replaceFirst("(?s).*as it was at (\\S+Z).*", "$1"));
+        return Long.parseLong(refusal.replaceFirst("(?s).*up to event (\\d+).*", "$1"));
     }
 
     private static ClusterDevice largest(Run run, Machine machine) throws IOException {

@@ -56,6 +56,10 @@ public record HistoryFile(StateDirectory state) {
         boolean hasSlot = MemberFile.slot(new MemberFile(state).read(), label.slots()).isPresent();
         var known = Optional.of(read()).filter(KnownHistory::hasJournal).map(file -> new HistoryRule(file.getJournal()).lagging());
         if (hasSlot && label.slots().all().size() == 1) {
+            if (!Files.exists(state.journal())) {
+                throw new IOException("%s of the only slot is missing; 'cairn recover --state STATE' takes it from the disks"
+                        .formatted(state.journal()));
+            }
             return ofSlot(label.fsid()).or(() -> known);
         }
         return known.isPresent() || !hasSlot ? known : ofSlot(label.fsid()).map(HistoryRule::lagging);

@@ -133,10 +133,12 @@ public final class HistoryWatch implements AutoCloseable {
         var missing = (heard.isPresent() ? out.stream().map(device -> PortProbe.port(device.getLinkAddress(), device.getLinkPort()))
                 : labels.label().slots().all().stream().map(slot -> PortProbe.port(slot.address(), slot.linkPort())))
                 .filter(port -> !port.getAddress().isEmpty() && !port.equals(self)).distinct().toList();
-        // A rival that was missed counts until its disks are back. A stranger counts while it keeps calling.
-        rivals.entrySet().removeIf(rival -> !missing.contains(rival.getKey()) && (askedNanos.containsKey(rival.getKey())
-                || System.nanoTime() - rival.getValue().heardNanos > 2 * ASK_AGAIN.toNanos()));
-        askedNanos.keySet().retainAll(missing);
+        if (heard.isPresent()) {
+            // A rival that was missed counts until its disks are back. A stranger counts while it keeps calling.
+            rivals.entrySet().removeIf(rival -> !missing.contains(rival.getKey()) && (askedNanos.containsKey(rival.getKey())
+                    || System.nanoTime() - rival.getValue().heardNanos > 2 * ASK_AGAIN.toNanos()));
+            askedNanos.keySet().retainAll(missing);
+        }
         missing.forEach(this::ask);
         var proof = proofs(out.stream().map(VolumeDevice::getUuid).toList()).filter(this::isSuperseding).findFirst();
         if (proof.isPresent()) {

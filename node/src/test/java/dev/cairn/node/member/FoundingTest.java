@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Disk;
 import dev.cairn.block.LabelFile;
+import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.chunks.ChunkAudit;
@@ -19,6 +20,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.OptionalLong;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -94,6 +96,26 @@ class FoundingTest {
         Files.delete(dir.resolve("a/member.json"));
         assertThatThrownBy(() -> found("a", dir.resolve("one"))).hasMessageContaining("has no member.json");
         assertThat(RecordedState.read(journal, fsid).term()).isEqualTo(3);
+    }
+
+    @Test
+    void aRepairShutsOutTheStateFromBeforeIt() throws IOException {
+        var home = found("a", blank("one"), blank("two")).state();
+        ServerState before;
+        try (var disks = ClusterDisks.open(home, List.of(), LocalDevice.Mode.READ_WRITE)) {
+            before = disks.state();
+            disks.replace(ServerState.restore(before.snapshot().toBuilder()
+                    .setManifest(before.manifest().toBuilder().setVersion(7)).build()));
+            assertThat(disks.state().manifest().getVersion()).isEqualTo(7);
+        }
+        new Founding(home).addDisks(List.of(), Permission.NONE);
+
+        RecordedState.found(home.journal(), before);
+        assertThatThrownBy(() -> new Founding(home).move(new QuorumSlot(0, "127.0.0.2", 12345), List.of(), Permission.NONE))
+                .hasMessageContaining("repaired on");
+        try (var disks = ClusterDisks.openToRecover(home, List.of(), Set.of())) {
+            assertThat(disks.state().manifest().getVersion()).isEqualTo(7);
+        }
     }
 
     @Test
