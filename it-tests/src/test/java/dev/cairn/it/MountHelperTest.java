@@ -24,6 +24,7 @@ class MountHelperTest {
                 mount --make-rprivate /
                 mount -t tmpfs tmpfs overlay; mkdir overlay/upper overlay/work
                 mount -t overlay -o lowerdir=/usr/sbin,upperdir=overlay/upper,workdir=overlay/work overlay /usr/sbin
+                mkdir -p /etc/needrestart; mount -t tmpfs tmpfs /etc/needrestart
                 '%2$s/deploy/install' --prefix '%1$s/opt' --units '%1$s/units' --no-aot >&2
                 PATH='%1$s/opt/bin':$PATH
                 cairn mkfs -Q 0,127.0.0.1,%3$d meta data >&2
