@@ -1,10 +1,7 @@
 package dev.cairn.it.copies;
 
-import static dev.cairn.it.copies.Block.CELL_BYTES;
-
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
-import dev.cairn.block.ForwardingDevice;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.ChunkMap;
@@ -15,8 +12,6 @@ import dev.cairn.node.status.Condition;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.VolumeDevice;
-import java.lang.foreign.MemorySegment;
-import java.lang.foreign.ValueLayout;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
@@ -60,7 +55,8 @@ final class Claims {
         var media = new HashMap<Integer, BlockDevice>();
         for (var device : map.getDevicesBuilderList()) {
             device.setOut(device.getOut() || gone.contains(unit.apply(device.build())));
-            media.put(device.getNr(), medium(history.disk(device.getUuid())));
+            var disk = history.disk(device.getUuid());
+            media.put(device.getNr(), disk.direct(disk.durable));
         }
         var io = ChunkIo.of(ChunkMap.of(map.build()), media);
         for (var block : oracle.blocks()) {
@@ -90,30 +86,5 @@ final class Claims {
         } catch (DeviceException _) {
             return false;
         }
-    }
-
-    private static BlockDevice medium(Disk disk) {
-        return new ForwardingDevice(null) {
-            @Override
-            public boolean isRemote() {
-                return false;
-            }
-
-            @Override
-            public boolean readWithoutWaiting(long byteOffset, MemorySegment into) {
-                return false;
-            }
-
-            @Override
-            public void read(long byteOffset, MemorySegment into) throws DeviceException {
-                for (long at = 0; at < into.byteSize(); at += CELL_BYTES) {
-                    int cell = (int) ((byteOffset + at) / CELL_BYTES);
-                    if (disk.unreadable.get(cell)) {
-                        throw new DeviceException("a sector cannot be read");
-                    }
-                    into.set(ValueLayout.JAVA_INT_UNALIGNED, at, disk.durable[cell]);
-                }
-            }
-        };
     }
 }

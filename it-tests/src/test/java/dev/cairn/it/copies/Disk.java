@@ -3,14 +3,18 @@ package dev.cairn.it.copies;
 import static dev.cairn.it.copies.Block.CELL_BYTES;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceCall;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DeviceLayer;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.SimulatedGate;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.VolumeDevice;
+import java.lang.foreign.MemorySegment;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -21,12 +25,12 @@ import java.util.TreeMap;
 import java.util.stream.IntStream;
 
 /// A device with a volatile cache, behind the real core of a gate.
-final class Disk {
+class Disk {
     static final int FIRST_BYTE = 64 << 10;
 
     private record Image(int[] cells, long generation) {}
 
-    final Node node;
+    Node node;
     final ByteString uuid;
     /// What a read finds, and what a loss of power leaves.
     final int[] cached;
@@ -48,14 +52,16 @@ final class Disk {
     int linksToBreak;
     boolean failsFlush;
     boolean destroyed;
+    /// Whether the disk remembers which damage readers have met.
+    boolean notesDamage;
+    long opening;
+    long generation = 1;
 
-    private final History history;
+    private final World history;
     private final BitSet dirty = new BitSet();
     private final List<Link.Transfer> inside = new ArrayList<>();
     /// Null while the node is down.
     private SimulatedGate gate;
-    private long opening;
-    private long generation = 1;
     private long wantedVersion;
     private long confirmedVersion;
     private boolean failed;
@@ -70,7 +76,7 @@ final class Disk {
     /// By first cell, the blocks whose damage has been met; and by cell, the event of its last write.
     private final Map<Integer, Block> met = new HashMap<>();
     private final Map<Integer, Long> writtenInEvent = new HashMap<>();
-    Disk(History history, Node node, int index, int bytes) {
+    Disk(World history, Node node, int index, int bytes) {
         this.history = history;
         this.node = node;
         uuid = ByteString.copyFromUtf8("disk %11d".formatted(index));
@@ -80,7 +86,7 @@ final class Disk {
 
     @Override
     public String toString() {
-        var device = history.oracle.device(this);
+        var device = history.device(this);
         return device == null ? "a new device" : "device " + device.getNr();
     }
 
@@ -123,7 +129,7 @@ final class Disk {
 
     /// Whether the journal has noted a later generation than that of the image.
     boolean hasOldImage() {
-        var device = history.oracle.device(this);
+        var device = history.device(this);
         return !isReverted() && image != null && device != null && image.generation < device.getGeneration();
     }
 
@@ -143,7 +149,7 @@ final class Disk {
     }
 
     void rot(int cell) {
-        durable[cell] = (int) -history.oracle.map.version();
+        durable[cell] = history.damagedStamp();
         cached[cell] = durable[cell];
     }
 
@@ -161,8 +167,7 @@ final class Disk {
     }
 
     /// When the server has heard of a reverted disk, all damage on it has been met.
-    void noteJournal() {
-        var oracle = history.oracle;
+    void noteJournal(Oracle oracle) {
         if (isReverted() && (oracle.device(this) == null || oracle.device(this).getOpening() >= revertedOpening)) {
             revertedOpening = 0;
             history.count("disks reverted while running");
@@ -173,7 +178,7 @@ final class Disk {
     }
 
     void meet(int cell, Block block, long readInEvent) {
-        if (history.ages && writtenInEvent.getOrDefault(cell, 0L) < readInEvent) {
+        if (notesDamage && writtenInEvent.getOrDefault(cell, 0L) < readInEvent) {
             met.put(cell, block);
         }
     }
@@ -201,7 +206,7 @@ final class Disk {
             confirmedVersion = Math.max(confirmedVersion, version);
             node.reportSoon();
         };
-        var device = history.oracle.device(this);
+        var device = history.device(this);
         boolean isOut = device == null || device.getOut();
         if (history.omits(Omission.IN_WHEN_NO_CALL_RUNS) && isOut) {
             gate.requireMap(version, () -> {});
@@ -222,11 +227,58 @@ final class Disk {
         }
     }
 
+    /// The disk for a program that has it to itself. Calls take no time, and writes are durable at once.
+    ///
+    /// @param contents [#cached] or [#durable]
+    BlockDevice direct(int[] contents) {
+        return new DeviceLayer(null) {
+            @Override
+            public String name() {
+                return Disk.this.toString();
+            }
+
+            @Override
+            public int blockBytes() {
+                return Role.DATA.blockBytes();
+            }
+
+            @Override
+            public long blocks() {
+                return contents.length / Block.DATA_CELLS;
+            }
+
+            @Override
+            public boolean isRemote() {
+                return false;
+            }
+
+            @Override
+            public boolean readWithoutWaiting(long byteOffset, MemorySegment into) {
+                return false;
+            }
+
+            @Override
+            protected void carryOut(DeviceOperation operation) throws DeviceException {
+                if (operation instanceof DeviceOperation.Read read) {
+                    int first = (int) (read.byteOffset() / CELL_BYTES);
+                    if (!unreadable.get(first, first + (int) (read.bytes() / CELL_BYTES)).isEmpty()) {
+                        throw new DeviceException("a sector cannot be read");
+                    }
+                    history.cells.fill(read.into(), contents, first);
+                } else if (operation instanceof DeviceOperation.Write write) {
+                    int[] stamps = history.cells.stamps(write.from());
+                    for (int[] image : List.of(cached, durable)) {
+                        System.arraycopy(stamps, 0, image, (int) (write.byteOffset() / CELL_BYTES), stamps.length);
+                    }
+                }
+            }
+        };
+    }
+
     // ---- calls
 
     void arrive(Link.Transfer transfer) {
-        boolean passes = history.omits(Omission.IN_WHEN_THE_GATE_REFUSES) && transfer.isHeld
-                && !history.oracle.isGone(transfer.call.user().rid());
+        boolean passes = history.passesGate(transfer);
         var call = passes ? new DeviceCall(transfer.call.user(), transfer.call.operation(), Duration.ZERO) : transfer.call;
         if (gate == null || !transfer.link.admits(call.session())) {
             answer(transfer, new UnreachableException("the node does not answer", null));
@@ -293,16 +345,16 @@ final class Disk {
             return new DeviceException("a write has failed");
         }
         if (call.operation() instanceof DeviceOperation.Write && !transfer.ofJob) {
-            history.oracle.checkPlace(this, call.mapVersion(), first, stamps[0]);
+            history.checkPlace(this, call.mapVersion(), first, stamps[0]);
         }
         boolean hitsCommitted = false;
         for (int i = 0; i < stamps.length; i++) {
-            if (history.ages && (first + i) % Block.DATA_CELLS == 0) {
+            if (notesDamage && (first + i) % Block.DATA_CELLS == 0) {
                 met.remove(first + i);
                 writtenInEvent.put(first + i, history.time.eventCount());
             }
             if (cached[first + i] != stamps[i]) {
-                hitsCommitted |= history.oracle.wasCommitted(cached[first + i]);
+                hitsCommitted |= history.wasCommitted(cached[first + i]);
                 cached[first + i] = stamps[i];
                 dirty.set(first + i);
             }
@@ -312,7 +364,7 @@ final class Disk {
             lose(first, stamps.length);
         }
         if (hitsCommitted) {
-            history.oracle.checkCopies();
+            history.overwritten();
         }
         return call.operation().flushes() ? flush() : null;
     }

@@ -45,7 +45,7 @@ final class Faults {
     }
 
     private <T> T any(List<T> things) {
-        return things.get(choice(things.size()));
+        return history.any(things);
     }
 
     /// Mostly longer than the server waits for a silent node, and sometimes longer than a lease.
@@ -138,7 +138,7 @@ final class Faults {
         history.await("the first placement does not end", history::isRepaired);
         history.copiedBytes = 0;
         long until = history.time.nowNanos() + 3 * SECOND + history.upTo(3 * SECOND);
-        isolate(history.nodes.getLast().nr, until);
+        history.isolate(history.nodes.getLast().nr, until);
         history.time.sleep(until - history.time.nowNanos());
     }
 
@@ -153,31 +153,17 @@ final class Faults {
             if (choice(3) == 0) {
                 history.endServer();
             } else if (history.flavour == Flavour.GENTLE) {
-                isolate(disk.node.nr, end());
+                history.isolate(disk.node.nr, end());
             } else if (!restoreImage(disk)) {
                 disk.node.die(true, history.upTo(3 * SECOND));
             }
         });
     }
 
-    private void cut(int from, int to, long until) {
-        if (from != to) {
-            history.say(() -> "nothing gets from %d to %d until %.3f".formatted(from, to, until / 1e9));
-            history.cutUntil[from][to] = Math.max(history.cutUntil[from][to], until);
-        }
-    }
-
-    private void isolate(int node, long until) {
-        for (int other = 0; other <= SERVER; other++) {
-            cut(node, other, until);
-            cut(other, node, until);
-        }
-    }
-
     /// The node's mount goes on writing, and is given up if others need it.
     private void cutFromServer(int node, long until) {
-        cut(node, SERVER, until);
-        cut(SERVER, node, until);
+        history.cut(node, SERVER, until);
+        history.cut(SERVER, node, until);
     }
 
     private void gentle(Disk disk) {
@@ -185,8 +171,8 @@ final class Faults {
         switch (choice(15)) {
             case 0 -> history.endServer();
             case 1 -> history.server.diesInBatch = true;
-            case 2, 3 -> isolate(disk.node.nr, end());
-            case 4 -> cut(choice(NODES + 1), choice(NODES + 1), end());
+            case 2, 3 -> history.isolate(disk.node.nr, end());
+            case 4 -> history.cut(choice(NODES + 1), choice(NODES + 1), end());
             case 5, 6 -> cutFromServer(node, choice(2) == 0 ? end() : history.time.nowNanos() + 9 * SECOND);
             case 7 -> history.lossyUntil[node] = end();
             case 8 -> disk.stallsUntil = end();

@@ -3,12 +3,10 @@ package dev.cairn.it.copies;
 import static dev.cairn.it.copies.Scheduler.MILLI;
 import static dev.cairn.it.copies.Scheduler.SECOND;
 
-import com.google.protobuf.ByteString;
 import com.google.protobuf.TextFormat;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
-import dev.cairn.block.UnreachableException;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.Copy;
 import dev.cairn.it.copies.Violation.Kind;
@@ -23,21 +21,15 @@ import dev.cairn.proto.VolumeGeometry;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
-import java.util.SplittableRandom;
-import java.util.TreeMap;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
-import java.util.function.Supplier;
 import java.util.stream.IntStream;
 
-/// One history: three machines, a server and the network between them. Programs work while [Faults] happen, and go on until all is
-/// repaired.
-final class History {
-    static final long FSID = 0xc0b1e5;
+/// One history of the chunk layer: three machines, a server and the network between them. Scripted [Programs] work while [Faults]
+/// happen, and go on until all is repaired.
+final class History extends World {
     static final int NODES = 3;
     /// The server's end of the network. It is a machine of its own, so that every node can be cut off from it.
     static final int SERVER = NODES;
@@ -57,20 +49,11 @@ final class History {
         HARSH
     }
 
-    final Scheduler time = new Scheduler();
-    final SplittableRandom random;
     final Oracle oracle = new Oracle(this);
     final Faults faults = new Faults(this);
-    final Omission omission;
     final Flavour flavour;
-    final List<Node> nodes = new ArrayList<>();
-    final List<Disk> disks = new ArrayList<>();
+    final List<ScriptedNode> nodes = new ArrayList<>();
     final List<ServerEvent> journal = new ArrayList<>();
-    /// Those that have no reply yet. They keep buffers.
-    final Set<Link.Transfer> transfers = new HashSet<>();
-    final Map<String, Long> counts = new TreeMap<>();
-    /// By sender and receiver.
-    final long[][] cutUntil = new long[NODES + 1][NODES + 1];
     /// By node: until then half of the server's messages are lost.
     final long[] lossyUntil = new long[NODES];
     final long thinkNanos;
@@ -81,9 +64,6 @@ final class History {
     long writtenBytes;
     long copiedBytes;
 
-    private final Consumer<String> log;
-    private final long latencyNanos;
-    private final Map<ByteString, Disk> disksByUuid = new HashMap<>();
     private final Map<Long, Mount> mounts = new HashMap<>();
     private final long[] toServerUntil = new long[NODES];
     private final long[] fromServerUntil = new long[NODES];
@@ -93,33 +73,47 @@ final class History {
 
     /// @param log null: nothing is told
     History(long seed, Omission omission, Consumer<String> log) {
-        this.omission = omission;
-        this.log = log;
-        random = new SplittableRandom(seed);
+        super(seed, omission, 60, log);
         int kind = omission.harm == Kind.LOST_WRITE ? 3 : Math.floorMod(seed, 20);
         flavour = kind == 0 ? Flavour.PAIR : kind == 1 ? Flavour.OUTAGE : kind % 3 == 0 ? Flavour.GENTLE : Flavour.HARSH;
-        latencyNanos = (5 + random.nextInt(60)) * MILLI;
         thinkNanos = (500 + random.nextInt(2000)) * MILLI;
         fills = random.nextInt(8) == 0;
         ages = flavour == Flavour.HARSH && ((omits(Omission.NONE) && seed % 2 == 0) || omission.race == Faults.Race.MOVE_OF_ROT);
     }
 
-    boolean omits(Omission rule) {
-        return omission == rule;
+    @Override
+    VolumeDevice device(Disk disk) {
+        return oracle.device(disk);
     }
 
+    @Override
+    int damagedStamp() {
+        return (int) -oracle.map.version();
+    }
+
+    @Override
+    boolean wasCommitted(int stamp) {
+        return oracle.wasCommitted(stamp);
+    }
+
+    @Override
+    void overwritten() {
+        oracle.checkCopies();
+    }
+
+    @Override
+    void checkPlace(Disk disk, long mapVersion, int cell, int stamp) {
+        oracle.checkPlace(disk, mapVersion, cell, stamp);
+    }
+
+    @Override
+    boolean passesGate(Link.Transfer transfer) {
+        return omits(Omission.IN_WHEN_THE_GATE_REFUSES) && transfer.isHeld && !oracle.isGone(transfer.call.user().rid());
+    }
+
+    @Override
     boolean isPair() {
         return flavour == Flavour.PAIR;
-    }
-
-    void say(Supplier<String> what) {
-        if (log != null) {
-            log.accept("%.3f %s".formatted(time.nowNanos() / 1e9, what.get()));
-        }
-    }
-
-    void count(String what) {
-        counts.merge(what, 1L, Long::sum);
     }
 
     /// A mount has met an error, or lost writes.
@@ -130,24 +124,9 @@ final class History {
         }
     }
 
-    long upTo(long nanos) {
-        return random.nextLong(nanos);
-    }
-
-    /// Of one hop or one transfer. It is long beside the timers, so that they meet calls under way.
-    long latency() {
-        return upTo(random.nextInt(16) == 0 ? 6 * latencyNanos : latencyNanos);
-    }
-
-    Disk disk(ByteString uuid) {
-        return disksByUuid.get(uuid);
-    }
-
     Disk newDisk(Node node, int bytes) {
-        var disk = new Disk(this, node, disks.size(), bytes);
-        disks.add(disk);
-        node.disks.add(disk);
-        disksByUuid.put(disk.uuid, disk);
+        var disk = install(new Disk(this, node, disks.size(), bytes));
+        disk.notesDamage = ages;
         return disk;
     }
 
@@ -163,12 +142,8 @@ final class History {
 
     // ---- the network
 
-    /// When something that is sent to or from a device now arrives.
-    long arrival(int from, int to) {
-        return Math.max(time.nowNanos(), cutUntil[from][to]) + (from == to ? 0 : latency());
-    }
-
     /// Holds a call up for seconds. If its caller has gone on without it, it may come only when all is repaired.
+    @Override
     void hold(Link.Transfer transfer) {
         var before = oracle.device(transfer.disk());
         time.after(upTo(12 * SECOND), time.always, () -> {
@@ -182,6 +157,7 @@ final class History {
         });
     }
 
+    @Override
     void toServer(int from, ServerRequest request) {
         var to = server;
         if (cutUntil[from][SERVER] > time.nowNanos() || to.dead) {
@@ -267,19 +243,14 @@ final class History {
 
     // ---- the course of a history
 
-    void play() {
-        try {
-            makeVolume();
-            if (ages || (omits(Omission.NONE) && !isPair())) {
-                askForStatus();
-            }
-            faults.happen();
-            recover();
-        } finally {
-            time.stop();
-            var over = new UnreachableException("the history is over", null);
-            List.copyOf(transfers).forEach(transfer -> transfer.reply.completeExceptionally(over));
+    @Override
+    void happen() {
+        makeVolume();
+        if (ages || (omits(Omission.NONE) && !isPair())) {
+            askForStatus();
         }
+        faults.happen();
+        recover();
     }
 
     private void askForStatus() {
@@ -291,7 +262,7 @@ final class History {
 
     private void makeVolume() {
         boolean thirdMounts = random.nextBoolean();
-        IntStream.range(0, NODES).forEach(nr -> nodes.add(new Node(this, nr, nr < 2 || thirdMounts)));
+        IntStream.range(0, NODES).forEach(nr -> nodes.add(new ScriptedNode(this, nr, nr < 2 || thirdMounts)));
         var map = ChunkMapDelta.newBuilder().setVersion(1).setWhole(true);
         if (isPair()) {
             layOutPair(map);

@@ -1,8 +1,8 @@
 package dev.cairn.it.copies;
 
 import static dev.cairn.it.copies.Block.CELL_BYTES;
-import static java.lang.foreign.ValueLayout.JAVA_INT_UNALIGNED;
 
+import com.google.protobuf.ByteString;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceAccess;
 import dev.cairn.block.DeviceCall;
@@ -11,12 +11,31 @@ import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.UnreachableException;
-import java.lang.foreign.MemorySegment;
+import dev.cairn.chunks.DeviceDirectory;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.concurrent.CompletableFuture;
 
-/// One mount's way to one device. Calls overtake each other, and wait while the network is cut.
+/// One caller's way to one device. Calls overtake each other, and wait while the network is cut.
 final class Link implements DeviceAccess {
+    /// A mount, or a term of the server.
+    abstract static class Caller extends Scheduler.Life {
+        abstract Node node();
+
+        boolean isInJob() {
+            return false;
+        }
+
+        /// Whether the operation belongs to an asynchronous write that has not ended.
+        boolean awaits(DeviceOperation operation) {
+            return false;
+        }
+
+        void sending(Transfer transfer) {}
+
+        void callIsHeld() {}
+    }
+
     /// A call, and the stamps that travel with it.
     final class Transfer {
         final Link link = Link.this;
@@ -26,7 +45,7 @@ final class Link implements DeviceAccess {
         final CompletableFuture<Void> reply = new CompletableFuture<>();
         /// The caller waits for the reply, whatever the map says.
         final boolean blocks;
-        final boolean ofJob = mount.isInJob();
+        final boolean ofJob = caller.isInJob();
         boolean isHeld;
 
         /// Its reader has gone on without it.
@@ -46,14 +65,12 @@ final class Link implements DeviceAccess {
                 bytes = extent.count() * view.blockBytes();
             }
             firstCell = (int) (offset / CELL_BYTES);
-            stamps = new int[(int) (bytes / CELL_BYTES)];
-            if (call.operation() instanceof DeviceOperation.Write write) {
-                Arrays.setAll(stamps, i -> write.from().get(JAVA_INT_UNALIGNED, (long) i * CELL_BYTES));
-            }
+            stamps = call.operation() instanceof DeviceOperation.Write write ? history.cells.stamps(write.from())
+                    : new int[(int) (bytes / CELL_BYTES)];
         }
 
         boolean isAwaited() {
-            return blocks || mount.awaits(call.operation());
+            return blocks || caller.awaits(call.operation());
         }
 
         Disk disk() {
@@ -61,7 +78,7 @@ final class Link implements DeviceAccess {
         }
 
         void answer(DeviceException failure) {
-            history.time.at(history.arrival(disk.node.nr, mount.node.nr), history.time.always, () -> complete(failure));
+            history.time.at(history.arrival(disk.node.nr, caller.node().nr), history.time.always, () -> complete(failure));
         }
 
         void complete(DeviceException failure) {
@@ -69,17 +86,19 @@ final class Link implements DeviceAccess {
             if (failure != null) {
                 reply.completeExceptionally(failure);
             } else {
-                if (!reply.isDone() && call.operation() instanceof DeviceOperation.Read read) {
-                    // Pooled memory has old bytes between the stamps, and a copy job looks for zeros.
-                    read.into().fill((byte) 0);
-                    for (int i = 0; i < stamps.length; i++) {
-                        read.into().set(JAVA_INT_UNALIGNED, (long) i * CELL_BYTES, stamps[i]);
-                    }
+                if (!reply.isDone() && !blocks) {
+                    deliver();
                 }
                 reply.complete(null);
             }
             if (blocks) {
-                history.time.signal(mount);
+                history.time.signal(caller);
+            }
+        }
+
+        private void deliver() {
+            if (call.operation() instanceof DeviceOperation.Read read) {
+                history.cells.fill(read.into(), stamps, 0);
             }
         }
 
@@ -90,33 +109,34 @@ final class Link implements DeviceAccess {
         }
     }
 
-    private final History history;
-    private final Mount mount;
+    private final World history;
+    private final Caller caller;
     private final Disk disk;
     private final BlockDevice view;
+    /// Of the disk, which refuses the link in any other one; 0: any.
+    private final long opening;
     private long session;
     private long arrivedSession;
 
-    Link(History history, Mount mount, Disk disk) {
+    Link(World history, Caller caller, Disk disk, long opening) {
+        this.opening = opening;
         this.history = history;
-        this.mount = mount;
+        this.caller = caller;
         this.disk = disk;
-        view = new ForwardingDevice(null) {
-            @Override
-            public int blockBytes() {
-                return 4096;
-            }
-
+        view = new ForwardingDevice(disk.direct(disk.cached)) {
             @Override
             public boolean isRemote() {
-                return disk.node != mount.node;
-            }
-
-            @Override
-            public boolean readWithoutWaiting(long byteOffset, MemorySegment into) {
-                return false;
+                return disk.node != caller.node();
             }
         };
+    }
+
+    /// As between real nodes, each link leads to the opening that the map names.
+    static DeviceDirectory directory(World world, Caller caller) {
+        record Target(ByteString uuid, long opening) {}
+        var links = new HashMap<Target, Link>();
+        return device -> links.computeIfAbsent(new Target(device.getUuid(), device.getOpening()),
+                target -> new Link(world, caller, world.disk(target.uuid), target.opening));
     }
 
     @Override
@@ -131,11 +151,14 @@ final class Link implements DeviceAccess {
 
     @Override
     public void call(DeviceCall call) throws DeviceException {
-        var reply = send(new Transfer(call, true));
+        var transfer = new Transfer(call, true);
+        var reply = send(transfer);
         history.time.await(reply::isDone);
         if (reply.isCompletedExceptionally()) {
             throw (DeviceException) reply.exceptionNow();
         }
+        // The memory may be confined to this thread.
+        transfer.deliver();
     }
 
     private CompletableFuture<Void> send(Transfer transfer) {
@@ -144,20 +167,20 @@ final class Link implements DeviceAccess {
             return CompletableFuture.completedFuture(null);
         }
         history.transfers.add(transfer);
-        mount.checked.sending(transfer);
-        long arrival = history.arrival(mount.node.nr, disk.node.nr);
+        caller.sending(transfer);
+        long arrival = history.arrival(caller.node().nr, disk.node.nr);
         if (operation.changes() && disk.callsToHold > 0) {
             disk.callsToHold--;
             transfer.isHeld = true;
             history.hold(transfer);
-            history.faults.callIsHeld(mount);
+            caller.callIsHeld();
         } else {
             if (operation.changes() && disk.linksToBreak > 0) {
                 disk.linksToBreak--;
                 session++;
                 arrival += history.upTo(Scheduler.SECOND);
                 var broken = new UnreachableException("the link has broken", null);
-                history.time.after(history.latency(), mount, () -> transfer.complete(broken));
+                history.time.after(history.latency(), caller, () -> transfer.complete(broken));
             }
             history.time.at(arrival, history.time.always, () -> disk.arrive(transfer));
         }
@@ -168,6 +191,6 @@ final class Link implements DeviceAccess {
     /// False for a call of a link that a later one has replaced.
     boolean admits(long callSession) {
         arrivedSession = Math.max(arrivedSession, callSession);
-        return callSession == arrivedSession;
+        return callSession == arrivedSession && (opening == 0 || opening == disk.opening);
     }
 }

@@ -39,13 +39,13 @@ import java.util.Map;
 
 /// The real chunk layer of one mount, under scripted [Programs]. It takes no notice of its lease, so it goes on writing when it has been
 /// given up, until the server tells it so.
-final class Mount extends Scheduler.Life {
+final class Mount extends Link.Caller {
     @FunctionalInterface
     interface Io {
         void run() throws DeviceException;
     }
 
-    final Node node;
+    final ScriptedNode node;
     final long rid;
     final MountChunks chunks = new MountChunks();
     final ChunkIo io;
@@ -64,12 +64,12 @@ final class Mount extends Scheduler.Life {
     private Thread jobThread;
     private int ticks;
 
-    Mount(History history, Node node, long refusedRid) {
+    Mount(History history, ScriptedNode node, long refusedRid) {
         this.history = history;
         this.node = node;
         rid = history.newRid(this);
         DeviceDirectory directory = device -> links.computeIfAbsent(device.getNr(),
-                _ -> new Link(history, this, history.disk(device.getUuid())));
+                _ -> new Link(history, this, history.disk(device.getUuid()), 0));
         var user = new DeviceUser(rid, 1);
         io = new ChunkIo(chunks, directory, user, () -> !dead, history.time);
         boolean twoViews = history.omits(Omission.REPORT_COUNTS_BEFORE_ITS_ANSWER) || history.omits(Omission.WRITE_SKIPS_MISSING_BLOCKS);
@@ -241,12 +241,28 @@ final class Mount extends Scheduler.Life {
         }
     }
 
-    /// Whether the operation belongs to an asynchronous write that has not ended.
+    @Override
+    Node node() {
+        return node;
+    }
+
+    @Override
+    void sending(Link.Transfer transfer) {
+        checked.sending(transfer);
+    }
+
+    @Override
+    void callIsHeld() {
+        history.faults.callIsHeld(this);
+    }
+
+    @Override
     boolean awaits(DeviceOperation operation) {
         return operation instanceof DeviceOperation.Write write
                 && awaitedBytes.stream().anyMatch(bytes -> bytes.asOverlappingSlice(write.from()).isPresent());
     }
 
+    @Override
     boolean isInJob() {
         return Thread.currentThread() == jobThread;
     }

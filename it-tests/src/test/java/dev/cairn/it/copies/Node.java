@@ -11,26 +11,27 @@ import dev.cairn.quorum.server.decision.Incarnations;
 import java.util.ArrayList;
 import java.util.List;
 
-/// A machine with its disks, and perhaps a mount.
-final class Node {
+/// A machine that reports its disks to the server.
+abstract class Node {
     final int nr;
-    final String id;
     final List<Disk> disks = new ArrayList<>();
+    String id;
     long incarnation;
-    /// Null on a machine that only has disks.
-    Mount mount;
-    private final History history;
-    private final boolean mounts;
-    private Scheduler.Life process = new Scheduler.Life();
+    Scheduler.Life process = new Scheduler.Life();
+    private final World history;
     private int starts;
     private boolean reportIsDue;
 
-    Node(History history, int nr, boolean mounts) {
+    Node(World history, int nr) {
         this.history = history;
         this.nr = nr;
-        this.mounts = mounts;
         id = "node" + nr;
+        process.dead = true;
     }
+
+    abstract void started();
+
+    abstract void stopped();
 
     boolean isUp() {
         return !process.dead;
@@ -41,29 +42,31 @@ final class Node {
         incarnation = Incarnations.of(nr + 1, ++starts);
         reportIsDue = false;
         disks.forEach(Disk::open);
-        if (mounts) {
-            mount = new Mount(history, this, 0);
-        }
+        started();
         if (!history.isPair()) {
             history.time.after(history.upTo(100 * MILLI), process, this::beat);
         }
     }
 
     void die(boolean losesPower, long downNanos) {
+        if (isUp()) {
+            stop(losesPower);
+            history.time.after(downNanos, history.time.always, this::start);
+        }
+    }
+
+    void stop(boolean losesPower) {
         if (process.dead) {
             return;
         }
         history.say(() -> "%s %s".formatted(id, losesPower ? "loses power" : "is killed"));
         process.dead = true;
-        if (mount != null) {
-            mount.dead = true;
-        }
+        stopped();
         disks.forEach(disk -> disk.close(losesPower));
         if (!losesPower) {
             history.toServer(nr, Server.request().setProcessEnded(ProcessEnded.newBuilder()
                     .addNodes(ProcessEnded.Node.newBuilder().setId(id).setIncarnation(incarnation))).build());
         }
-        history.time.after(downNanos, history.time.always, this::start);
     }
 
     /// As an operator does after a device has failed.

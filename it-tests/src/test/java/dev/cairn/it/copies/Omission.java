@@ -3,7 +3,7 @@ package dev.cairn.it.copies;
 import dev.cairn.it.copies.Faults.Race;
 import dev.cairn.it.copies.Violation.Kind;
 
-/// A rule of docs/design/copies.md that a history goes without. The product has no switches: the simulation alters what the parts
+/// A rule that a history goes without. The product has no switches: the simulation alters what the parts
 /// tell each other. Only the harm that the rule is there to prevent counts as noticing.
 enum Omission {
     NONE(null),
@@ -44,7 +44,17 @@ enum Omission {
     /// The server does not hear what readers have found.
     DAMAGE_IS_REPORTED(Kind.FALSE_CLAIM, Race.MOVE_OF_ROT),
     /// A node names the generation that the server expects.
-    OLD_IMAGE_IS_OUTDATED(Kind.INVARIANT);
+    OLD_IMAGE_IS_OUTDATED(Kind.INVARIANT),
+
+    // A ClusterHistory plays the following ones.
+    /// Disks show nothing of their history to a start, a join or `device add`.
+    CLUSTER_HISTORY_RULE(Kind.SILENT_LOSS),
+    /// The disks' journal does not hear that a commit lets freed blocks be reused.
+    CLUSTER_BARRIER(Kind.UNRECOVERABLE),
+    /// The allocator does not hear that a commit has put its freed blocks into quarantine.
+    CLUSTER_QUARANTINE(Kind.UNRECOVERABLE),
+    /// No mount can verify.
+    CLUSTER_VERIFICATION(Kind.GOOD_COPY_DROPPED);
 
     final Kind harm;
     /// Not null: the rule matters so seldom that the search for its harm plays this race more often than other histories do.

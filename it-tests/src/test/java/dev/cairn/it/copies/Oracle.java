@@ -132,7 +132,7 @@ final class Oracle {
         }
         for (var disk : history.disks) {
             changed |= disk.erased != null && noticesOldImage(disk);
-            disk.noteJournal();
+            disk.noteJournal(this);
         }
         if (changed) {
             checkCopies();

@@ -3,19 +3,20 @@ package dev.cairn.it.copies;
 import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.chunks.Copy;
+import dev.cairn.maintenance.scrub.SimulatedScrubber;
+import dev.cairn.proto.ScrubSuspect;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.proto.VolumeDevice;
+import dev.cairn.proto.SweepStep;
+import dev.cairn.proto.Swept;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.function.Predicate;
 
 /// The checked reads of one mount: those of its programs, and the passes that the server asks for. It notes which damage they have met.
-final class Reader {
+final class Reader implements SimulatedScrubber.Reading {
     private final History history;
     private final Mount mount;
     private final Map<Thread, List<Link.Transfer>> reads = new HashMap<>();
@@ -23,11 +24,13 @@ final class Reader {
     private final List<Runnable> untold = new ArrayList<>();
     private List<Runnable> told = List.of();
     private long toldInRequestNr;
-    private final Set<Integer> verifying = new HashSet<>();
+    private final SimulatedScrubber scrubber;
 
     Reader(History history, Mount mount) {
         this.history = history;
         this.mount = mount;
+        scrubber = new SimulatedScrubber(mount.node.id, () -> mount.chunks, history.time, pass -> history.time.spawn(mount, pass), this,
+                List.of());
     }
 
     CheckedRead.Findings read(Block block, boolean everyCopy, Predicate<int[]> check) throws DeviceException {
@@ -83,33 +86,38 @@ final class Reader {
     }
 
     void tick() {
-        for (var device : mount.chunks.look(map -> List.copyOf(map.devices()))) {
-            if (device.getVerifier().equals(mount.node.id) && !device.getOut() && verifying.add(device.getNr())) {
-                history.time.spawn(mount, () -> {
-                    if (history.oracle.blocks().stream().allMatch(block -> verify(device, block))) {
-                        history.count("verifications");
-                        mount.chunks.verified(device.getNr(), device.getVerifyVersion());
-                    }
-                    verifying.remove(device.getNr());
-                });
-            }
+        if (scrubber.tick()) {
+            history.count("verifications");
         }
     }
 
-    /// Returns false when the block was skipped.
-    private boolean verify(VolumeDevice device, Block block) {
-        var chunk = history.oracle.map.chunkAt(block.space(), block.nr());
-        try {
-            if (isCommitted(block) && chunk.isOn(device.getNr()) && (device.getVerifyAll() || !chunk.leaving().isEmpty())) {
-                read(block, true, found -> block.matches(found) || !isCommitted(block));
-            }
-        } catch (DeviceException e) {
-            // An operator deletes a file whose other copy will never return.
-            if (!e.isOfMedium() && chunk.copies().stream().noneMatch(this::isDestroyed)) {
-                return false;
+    /// There are no items to walk, so every block of the device is a suspect, and is named by its first stamp.
+    @Override
+    public Swept sweep(SweepStep order) {
+        var swept = Swept.newBuilder().setEndsWindow(true).setFinished(true);
+        for (var block : history.oracle.blocks()) {
+            var chunk = history.oracle.map.chunkAt(block.space(), block.nr());
+            if (chunk.isOn(order.getDisk().getDevice()) && !(order.getDisk().getLeavingOnly() && chunk.leaving().isEmpty())) {
+                swept.addSuspectsBuilder().setIno(block.stamps()[0]);
             }
         }
-        return !mount.chunks.hasGoneOut(device);
+        return swept.build();
+    }
+
+    @Override
+    public boolean inspect(ScrubSuspect suspect) {
+        return history.oracle.blocks().stream().filter(block -> block.stamps()[0] == suspect.getIno()).anyMatch(this::isUndecided);
+    }
+
+    private boolean isUndecided(Block block) {
+        var chunk = history.oracle.map.chunkAt(block.space(), block.nr());
+        try {
+            read(block, true, found -> block.matches(found) || !isCommitted(block));
+            return false;
+        } catch (DeviceException e) {
+            // An operator deletes a file whose other copy will never return.
+            return !e.isOfMedium() && chunk.copies().stream().noneMatch(this::isDestroyed);
+        }
     }
 
     private boolean isDestroyed(Copy copy) {

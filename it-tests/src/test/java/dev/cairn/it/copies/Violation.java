@@ -19,6 +19,10 @@ final class Violation extends AssertionError {
         GOOD_COPY_DROPPED,
         /// `survives` or `health` has promised more than the disks hold.
         FALSE_CLAIM,
+        /// The newest journal on the disks refers to blocks that have been used again, or is too old.
+        UNRECOVERABLE,
+        /// Fsynced data is gone or unreadable, and no command has said so beforehand.
+        SILENT_LOSS,
         SPACE,
         TOO_MUCH_REPAIR,
         REPLAY

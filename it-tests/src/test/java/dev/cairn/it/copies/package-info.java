@@ -1,3 +1,3 @@
-/// Seeded histories of a volume with copies. The server, the gates and the mounts' whole chunk layer are real; files, disks, the network
-/// and time are models. There are no checksums, so they hide nothing. docs/design/copies.md says what is checked.
+/// Seeded histories of a volume with copies, in a [World] of modelled disks, network and time. A [ClusterHistory] runs whole nodes and
+/// an operator there (docs/design/simulation.md), and a [History] the chunk layer alone, under harsher faults (docs/design/copies.md).
 package dev.cairn.it.copies;

@@ -1,0 +1,275 @@
+package dev.cairn.it.copies;
+
+import static dev.cairn.it.copies.Scheduler.MILLI;
+import static dev.cairn.it.copies.Scheduler.SECOND;
+
+import dev.cairn.block.Formats;
+import dev.cairn.it.copies.Violation.Kind;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.server.persistence.FirstState;
+import dev.cairn.quorum.server.persistence.RecoveryChoice;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+
+/// One history of a whole cluster: three machines with two disks each, or an only machine with three, and spare machines. Programs work
+/// throughout. First one machine at a time fails, in some histories a disk rots while another is removed, and then an [Operator] errs.
+/// docs/design/simulation.md says what is real, and what is checked.
+final class ClusterHistory extends World {
+    private static final int DRILLS = 6;
+    private static final long SETTLES_WITHIN_NANOS = 120 * SECOND;
+
+    final Ledger ledger = new Ledger();
+    final List<Machine> machines = IntStream.range(0, ADDRESSES).mapToObj(nr -> new Machine(this, nr)).toList();
+    private final Commands commands = new Commands(this);
+    private final Operator operator = new Operator(this, commands);
+    private final boolean onlyMachine;
+    private final boolean rots;
+    /// The next write of each of these stamps is garbled on its way.
+    private final Set<Integer> toGarble = new HashSet<>();
+    private Quorum original;
+    private long lastRid = 0x1000;
+    private int drillsLeft;
+    private long drillAtNanos;
+
+    ClusterHistory(long seed, Omission omission, Consumer<String> log) {
+        super(seed, omission, 20, log);
+        onlyMachine = seed % 3 == 0;
+        rots = seed % 4 == 2;
+    }
+
+    long newRid() {
+        return ++lastRid;
+    }
+
+    List<OwnedDisk> ownedDisks() {
+        return disks.stream().map(OwnedDisk.class::cast).toList();
+    }
+
+    boolean connects(Machine one, Machine other) {
+        return cutUntil[one.nr][other.nr] <= time.nowNanos();
+    }
+
+    @Override
+    void toServer(int from, ServerRequest request) {
+        machines.get(from).report(request);
+    }
+
+    @Override
+    VolumeDevice device(Disk disk) {
+        return ((Machine) disk.node).directory.quorum.term.state.chunks().devices().stream()
+                .filter(device -> device.getUuid().equals(disk.uuid)).findFirst().orElse(null);
+    }
+
+    @Override
+    int damagedStamp() {
+        return -1;
+    }
+
+    @Override
+    boolean wasCommitted(int stamp) {
+        return ledger.isOfAFile(stamp);
+    }
+
+    /// The worst moment for a recovery is when the other replica of the block has just gone too.
+    @Override
+    void overwritten() {
+        if (drillsLeft > 0 && time.nowNanos() > drillAtNanos + SECOND) {
+            drillsLeft--;
+            drillAtNanos = time.nowNanos() + 2 * latencyNanos;
+            // An event borrows the thread of some fiber, whose buffers may be in use.
+            time.at(drillAtNanos, time.always, () -> time.spawn(time.always, this::drill));
+        }
+    }
+
+    void sending(Link.Transfer transfer) {
+        if (!toGarble.isEmpty()) {
+            Arrays.setAll(transfer.stamps, i -> toGarble.remove(transfer.stamps[i]) ? damagedStamp() : transfer.stamps[i]);
+        }
+    }
+
+    /// Returns whether the condition has come true in time.
+    boolean within(long nanos, BooleanSupplier condition) {
+        for (long end = time.nowNanos() + nanos; !condition.getAsBoolean(); time.sleep(200 * MILLI)) {
+            if (time.nowNanos() > end) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    private void await(String what, BooleanSupplier condition) {
+        if (!within(SETTLES_WITHIN_NANOS, condition)) {
+            throw new Violation(Kind.STUCK, what + ". The mounts wait for "
+                    + machines.stream().filter(Machine::isUp).map(machine -> machine.mount.status().waits()).toList());
+        }
+    }
+
+    boolean hasAllDisksIn(Quorum quorum) {
+        return quorum.serves() && quorum.term.state.chunks().devices().stream()
+                .allMatch(device -> !device.getOut() && device.getOpening() == disk(device.getUuid()).opening);
+    }
+
+    private boolean isRepaired(Quorum quorum) {
+        return hasAllDisksIn(quorum) && quorum.term.state.chunks().missing().isEmpty();
+    }
+
+    private void awaitFsyncs(Quorum quorum) {
+        quorum.running().forEach(machine -> machine.program.fsyncs = 0);
+        await("a program does not get on", () -> quorum.running().stream().allMatch(machine -> machine.program.fsyncs > 0));
+    }
+
+    @Override
+    void happen() {
+        found();
+        drillsLeft = DRILLS;
+        time.sleep(upTo(3 * SECOND));
+        operator.backUp();
+        failOneMachine();
+        if (rots) {
+            removeThePartnerOfARottenDisk();
+        }
+        drillsLeft = 0;
+        time.sleep(3 * latencyNanos);
+        drill();
+        if (oneIn(4)) {
+            operator.retireTheWrongMachine();
+        } else if (!oneIn(3)) {
+            operator.recoverFromSomeDisks();
+            if (oneIn(2)) {
+                letProgramsWork();
+                operator.startForgottenMachines();
+            }
+        }
+        for (int left = 2 + random.nextInt(3); left > 0; left--) {
+            letProgramsWork();
+            if (oneIn(3)) {
+                operator.backUp();
+            }
+            operator.err();
+        }
+        letProgramsWork();
+        checkTheEnd(operator.gatherAllDisks());
+    }
+
+    /// Mostly until each has something to lose. A program that lacks a majority or a disk never gets there.
+    private void letProgramsWork() {
+        var running = machines.stream().filter(Machine::isUp).toList();
+        within(oneIn(4) ? 0 : 12 * SECOND, () -> running.stream().allMatch(machine -> machine.program.fsyncs > 0));
+        time.sleep(upTo(4 * SECOND));
+    }
+
+    private void found() {
+        var members = machines.subList(0, onlyMachine ? 1 : 3);
+        members.forEach(machine -> IntStream.range(0, onlyMachine ? 3 : 2).forEach(_ -> install(new OwnedDisk(this, machine))));
+        var geometry = VolumeGeometry.newBuilder().setFormat(Formats.NEWEST).setFsid(FSID).setMetadataFirst(4).setMetadataBlocks(512)
+                .setDataFirst(64).setDataBlocks(16_384).build();
+        original = new Quorum(this, FirstState.onDisks(geometry, disks.stream().map(disk -> disk.describe().clearGeneration().build())
+                .toList()));
+        for (var machine : members) {
+            original.slots.add(machine.id);
+            machine.directory = new Machine.Directory(machine.id, original, original.log, machine.pluggedIn());
+            machine.start();
+        }
+        await("the disks do not come in", () -> isRepaired(original));
+        awaitFsyncs(original);
+    }
+
+    private void failOneMachine() {
+        var machine = any(original.running());
+        var disk = any(machine.disks);
+        long nanos = upTo(8 * SECOND);
+        switch (random.nextInt(7)) {
+            case 0, 1 -> machine.die(oneIn(2), nanos);
+            case 2 -> isolate(machine.nr, time.nowNanos() + nanos);
+            case 3 -> original.term.end();
+            case 4 -> disk.stallsUntil = time.nowNanos() + nanos;
+            case 5 -> disk.callsToHold = 2;
+            default -> disk.writesToFail = 3;
+        }
+        time.sleep(nanos + SECOND);
+        disk.calm();
+        await("repair does not end", () -> isRepaired(original));
+    }
+
+    /// What a recovery would find if all power failed now, and the machine with the newest journal never came back.
+    private void drill() {
+        var evidence = new ArrayList<>(ownedDisks().stream().map(disk -> disk.evidence(disk.durable)).toList());
+        var newest = disk(Collections.max(evidence,
+                Comparator.comparing(one -> one.replica().map(replica -> replica.state().eventNr()).orElse(0L))).uuid());
+        evidence.removeIf(one -> onlyMachine ? disk(one.uuid()) == newest : disk(one.uuid()).node == newest.node);
+        var choice = new RecoveryChoice(evidence, Optional.empty(), Set.of());
+        if (!choice.hasJournal() || !choice.rivals().isEmpty() || choice.chosen().damaged()) {
+            throw new Violation(Kind.UNRECOVERABLE, "without %s the disks have no sound journal, or several".formatted(newest));
+        }
+        var state = choice.chosen().state();
+        new StoredFiles(this, state).requireReadable(Kind.UNRECOVERABLE, _ -> false);
+        ledger.requirePromised(Kind.UNRECOVERABLE, ledger.contents(state), time.nowNanos() - (onlyMachine ? 0 : 10 * SECOND));
+        count("drills");
+    }
+
+    /// The new replica of one block is bad as well. Repair has no checksums, so only the verification saves the last good one.
+    private void removeThePartnerOfARottenDisk() {
+        await("no file is archived", () -> isRepaired(original) && !archivedStamps().isEmpty());
+        var archived = archivedStamps();
+        int chosen = any(List.copyOf(archived));
+        var holders = new ArrayList<>(disks.stream().filter(disk -> IntStream.of(disk.cached).anyMatch(cell -> cell == chosen)).toList());
+        Collections.shuffle(holders, random);
+        var rotten = holders.getFirst();
+        var partner = holders.getLast();
+        say(() -> "%s rots, and %s is removed".formatted(rotten, partner));
+        drillsLeft = 0;
+        IntStream.range(0, rotten.cached.length).filter(cell -> rotten.cached[cell] != 0 && archived.contains(rotten.cached[cell]))
+                .forEach(rotten::rot);
+        toGarble.add(chosen);
+        commands.manage(machines.getFirst(), ManageCopies.newBuilder().addRemove(device(partner).getNr()));
+        if (oneIn(2)) {
+            time.sleep(upTo(5 * SECOND));
+            rotten.node.die(true, upTo(3 * SECOND));
+        }
+        await("the removal does not end", () -> rotten.node.isUp() && isRepaired(original) && device(partner) == null);
+        new StoredFiles(this, original.replay(original.log)).requireReadable(Kind.GOOD_COPY_DROPPED, _ -> false);
+        var mount = any(original.running()).mount;
+        var complete = new AtomicBoolean();
+        mount.spawn(() -> complete.set(mount.scrubber.scrub(device(rotten).getNr())));
+        await("the scrub does not heal the rest", () -> complete.get() && isRepaired(original)
+                && IntStream.of(rotten.cached).noneMatch(cell -> cell < 0));
+        count("healed disks");
+    }
+
+    private Set<Integer> archivedStamps() {
+        return original.log.contents().files().entrySet().stream().filter(file -> file.getKey().contains(FileProgram.ARCHIVED))
+                .flatMap(file -> file.getValue().stream()).collect(Collectors.toCollection(TreeSet::new));
+    }
+
+    private void checkTheEnd(Quorum last) {
+        ledger.requirePromised(Kind.SILENT_LOSS, last.log.contents(), time.nowNanos());
+        await("the disks do not come in", () -> hasAllDisksIn(last));
+        if (ledger.excusesMetadata(last.log.contents()) && !new StoredFiles(this, last.replay(last.log)).problems().isEmpty()) {
+            count("volumes that need a repair after a warning");
+            return;
+        }
+        awaitFsyncs(last);
+        await("repair does not end", () -> isRepaired(last));
+        var files = new StoredFiles(this, last.replay(last.log));
+        files.requireReadable(Kind.SILENT_LOSS, path -> ledger.excuses(last.log.contents(), path));
+        if (!files.problems().isEmpty()) {
+            throw new Violation(Kind.SILENT_LOSS, "the check finds " + files.problems());
+        }
+        count("clean checks");
+    }
+}

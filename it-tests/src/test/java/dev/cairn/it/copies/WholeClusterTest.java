@@ -1,0 +1,38 @@
+package dev.cairn.it.copies;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/// `-Dcairn.seed=N` plays one history and tells it, `-Dcairn.long` plays 10 000, and `-Dcairn.histories=N` so many.
+class WholeClusterTest {
+    private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 10_000 : 24);
+
+    private final Seeds seeds = new Seeds(ClusterHistory::new);
+
+    @Test
+    void fsynced_data_is_lost_only_where_a_command_has_said_so() {
+        Long seed = Long.getLong("cairn.seed");
+        if (seed != null) {
+            seeds.assertSound(seed, seed);
+            return;
+        }
+        assertThat(seeds.assertSound(1, HISTORIES)).as("what the histories have met").containsKeys("fsyncs", "merges", "quarantines",
+                "drills", "verifications", "healed disks", "recover", "up refused", "join", "moved disks", "restored state directories",
+                "retire refused", "consents to a loss", "clean checks");
+    }
+
+    @Test
+    void a_seed_repeats_its_history() {
+        seeds.assertRepeatable(2);
+    }
+
+    /// The search has only the seeds of the first test, so that test fails when the product loses one of these rules.
+    @ParameterizedTest
+    @EnumSource(names = "CLUSTER_.*", mode = EnumSource.Mode.MATCH_ALL)
+    void a_rule_that_is_taken_out_is_missed(Omission omission) {
+        seeds.assertMissed(omission, HISTORIES);
+    }
+}
