@@ -48,7 +48,7 @@ final class DiskJournal implements TermJournal {
             return Append.onlyToSlots(batch);
         }
         replicas.add(batch);
-        barrier.add(batch, state.eventNr(), node.slotCount.getAsInt() == 1);
+        barrier.add(batch, state.eventNr(), node.slotCount.getAsInt() > 1 && JournalBarrier.allowsLag(state));
         if (syncRequested) {
             barrier.requireOfAll(state.eventNr());
         }

@@ -1,8 +1,11 @@
 package dev.cairn.quorum.server.persistence;
 
 import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.List;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
 /// Decides how far the replicas of the journal must have come before the server answers a batch. No clock, no I/O.
@@ -21,16 +24,27 @@ final class JournalBarrier {
     private long roundEventNr;
     private long roundNanos;
     private boolean awaitsAll;
+    private boolean couldLag;
 
     JournalBarrier(long nowNanos) {
         roundNanos = nowNanos;
     }
 
-    /// @param eventNr  of the state after the batch
-    /// @param onlySlot no other machine's slot gets the batch, so the replicas are its only other copies
-    void add(List<ServerEvent> batch, long eventNr, boolean onlySlot) {
+    /// Whether commits that follow this state may be answered before the replicas have them. A recovery from such a state warns of that.
+    static boolean allowsLag(ServerState state) {
+        var first = state.mounts().firstEntry();
+        return first != null && Stream.concat(state.mounts().values().stream().map(mount -> mount.nodeId),
+                state.chunks().devices().stream().map(VolumeDevice::getNodeId)).anyMatch(node -> !node.equals(first.getValue().nodeId));
+    }
+
+    /// @param eventNr of the state after the batch
+    /// @param mayLag  several slots get the batch, and its state [allows a lag][#allowsLag]. The first such state is a barrier too,
+    ///                or a recovery would take the state before it for complete
+    void add(List<ServerEvent> batch, long eventNr, boolean mayLag) {
+        boolean lags = mayLag && couldLag;
+        couldLag = mayLag;
         awaitsAll = false;
-        if (onlySlot || batch.stream().anyMatch(JournalBarrier::allowsReuse)) {
+        if (!lags || batch.stream().anyMatch(JournalBarrier::allowsReuse)) {
             barrierEventNr = eventNr;
         }
         for (var event : batch) {

@@ -29,6 +29,8 @@ final class JournalHealth {
 
     /// By device number.
     private final Map<Integer, Failure> failures = new TreeMap<>();
+    /// The disks of machines on which some disk was unreachable.
+    private final Map<Integer, Failure> presumed = new TreeMap<>();
     private long soundNanos;
 
     JournalHealth(long nowNanos) {
@@ -45,17 +47,22 @@ final class JournalHealth {
             LOG.warn(why, cause instanceof DeviceException ? null : cause);
         }
         map.devices().stream().filter(other -> unreachable && other.getNodeIncarnation() == device.getNodeIncarnation())
-                .forEach(other -> failures.put(other.getNr(), new Failure(other.getSinceVersion(), nowNanos, why)));
+                .forEach(other -> presumed.put(other.getNr(), new Failure(other.getSinceVersion(), nowNanos, why)));
         failures.put(device.getNr(), new Failure(device.getSinceVersion(), nowNanos, why));
     }
 
     boolean hasFailed(VolumeDevice device) {
-        return failures.containsKey(device.getNr());
+        return failures.containsKey(device.getNr()) || presumed.containsKey(device.getNr());
     }
 
-    boolean mayTry(VolumeDevice device, long nowNanos) {
-        var failure = failures.get(device.getNr());
-        return failure == null || failure.sinceVersion != device.getSinceVersion() || nowNanos - failure.atNanos >= RETRY_AFTER.toNanos();
+    /// @param needed too few other disks are left for the barrier
+    boolean mayTry(VolumeDevice device, long nowNanos, boolean needed) {
+        return !rests(failures, device, nowNanos) && (needed || !rests(presumed, device, nowNanos));
+    }
+
+    private static boolean rests(Map<Integer, Failure> among, VolumeDevice device, long nowNanos) {
+        var failure = among.get(device.getNr());
+        return failure != null && failure.sinceVersion == device.getSinceVersion() && nowNanos - failure.atNanos < RETRY_AFTER.toNanos();
     }
 
     /// Returns why too few disks have the journal. Disks that are out have a condition of their own, and those of version 0.3 must not
@@ -64,6 +71,7 @@ final class JournalHealth {
     /// @param written the disks whose replicas have a state of this term
     Optional<String> review(ChunkMap map, List<VolumeDevice> written, long nowNanos) {
         written.forEach(device -> failures.remove(device.getNr()));
+        written.forEach(device -> presumed.remove(device.getNr()));
         var possible = map.devices().stream().filter(device -> !device.getOut() && device.getJournalBytes() > 0).toList();
         if (JournalPlacement.DOMAINS.stream().allMatch(domain -> domains(written, domain) >= domains(possible, domain))) {
             soundNanos = nowNanos;

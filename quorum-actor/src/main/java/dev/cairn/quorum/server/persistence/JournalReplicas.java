@@ -81,13 +81,18 @@ final class JournalReplicas {
 
     /// @param nowNanos decides which failed disks get another try
     void place(ChunkMap map, long nowNanos) {
-        var chosen = JournalPlacement.choose(map, this::hasReplica,
-                device -> health.mayTry(device, nowNanos) && !node.writing.contains(device.getNr()), health::hasFailed);
+        var likely = choose(map, nowNanos, false);
+        var chosen = likely.size() >= JournalBarrier.REPLICAS_MIN ? likely : choose(map, nowNanos, true);
         var kept = chosen.stream().filter(this::hasReplica).map(VolumeDevice::getNr).toList();
         open.values().stream().filter(replica -> !kept.contains(replica.device.getNr())).forEach(JournalReplica::close);
         open.keySet().retainAll(kept);
         mapVersion = map.version();
         chosen.forEach(device -> open.computeIfAbsent(device.getNr(), _ -> new JournalReplica(device, node, this)));
+    }
+
+    private List<VolumeDevice> choose(ChunkMap map, long nowNanos, boolean needed) {
+        return JournalPlacement.choose(map, this::hasReplica,
+                device -> health.mayTry(device, nowNanos, needed) && !node.writing.contains(device.getNr()), health::hasFailed);
     }
 
     private boolean hasReplica(VolumeDevice device) {

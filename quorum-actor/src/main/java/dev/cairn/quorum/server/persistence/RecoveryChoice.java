@@ -176,9 +176,7 @@ public final class RecoveryChoice {
 
     /// Several slots answer a commit before the disks have it, and only an orderly stop makes up for that.
     public boolean mayLackLastCommits() {
-        var state = chosen().state();
-        return !state.mounts().isEmpty() && Stream.concat(state.mounts().values().stream().map(mount -> mount.nodeId),
-                state.chunks().devices().stream().map(VolumeDevice::getNodeId)).distinct().count() > 1;
+        return JournalBarrier.allowsLag(chosen().state());
     }
 
     /// The state with which the new history's only slot begins.

@@ -3,12 +3,16 @@ package dev.cairn.quorum.server.persistence;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceAccess;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DeviceLayer;
+import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.block.MetadataBlock;
+import dev.cairn.block.UnreachableException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.block.simulated.SimulatedDevice.Tearing;
 import dev.cairn.chunks.Chunk;
@@ -58,6 +62,7 @@ class DiskJournalTest {
         }
     };
     private Executor threads = Runnable::run;
+    private int unreachableDisk = -1;
     private JournalledHistory history;
     private JournalDisks node;
 
@@ -70,9 +75,21 @@ class DiskJournalTest {
             devices.add(AREA.reserve(VolumeDevice.newBuilder()).setNr(FIRST_NR + disks.size()).setNodeId(machine).build());
             disks.add(SimulatedDevice.create(machine + disks.size(), 4096, DISK_BYTES / 4096, history.metadata.recording()));
         }
-        node = new JournalDisks(device -> DeviceAccess.direct(disks.get(device.getNr() - FIRST_NR)), () -> slots,
+        node = new JournalDisks(device -> DeviceAccess.direct(linked(device.getNr() - FIRST_NR)), () -> slots,
                 task -> threads.execute(task), time);
         history.moveTo(node, devices);
+    }
+
+    private BlockDevice linked(int disk) {
+        return new DeviceLayer(disks.get(disk)) {
+            @Override
+            protected void carryOut(DeviceOperation operation) throws DeviceException {
+                if (disk == unreachableDisk) {
+                    throw new UnreachableException("its node has closed it", null);
+                }
+                operation.applyTo(device);
+            }
+        };
     }
 
     private void pass(int seconds) {
@@ -181,6 +198,25 @@ class DiskJournalTest {
         pass(6);
         assertThat(node.trouble()).isEmpty();
         assertThat(eventNrOn(1)).isEqualTo(history.state.eventNr());
+    }
+
+    @Test
+    void anUnreachableDiskDoesNotKeepTheJournalFromItsNeighbours() {
+        begin(1, 1, "aaa");
+        unreachableDisk = 0;
+        history.commitInline(100);
+        history.endBatch(false);
+        assertThat(Stream.of(1, 2).map(this::eventNrOn)).containsOnly(history.state.eventNr());
+    }
+
+    @Test
+    void theDisksKnowOfTheFirstMountBeforeItsCommitsMayLag() {
+        begin(1, 3, "abc");
+        history.endMount();
+        history.sync();
+        history.joinMount();
+        history.endBatch(false);
+        assertThat(Stream.of(0, 1).map(this::eventNrOn)).containsOnly(history.state.eventNr());
     }
 
     @Test

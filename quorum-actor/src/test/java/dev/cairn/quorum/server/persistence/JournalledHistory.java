@@ -70,7 +70,7 @@ final class JournalledHistory {
         emit(ServerEvent.newBuilder().setVolumeInitialized(ServerEvent.VolumeInitialized.newBuilder().setGeometry(VolumeGeometry
                 .newBuilder().setFsid(FSID).setFormat(format).setMetadataBlocks(metadataBlocks).setMetadataFirst(4)
                 .setDataBlocks(data.blocks()).setDataFirst(64))));
-        emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(RID).setNodeId("node")));
+        joinMount();
         endBatch(false);
     }
 
@@ -212,6 +212,10 @@ final class JournalledHistory {
 
     void endQuarantine() {
         record(LogRecorded.newBuilder().setEndsQuarantine(true));
+    }
+
+    void joinMount() {
+        emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(RID).setNodeId("node")));
     }
 
     void endMount() {
