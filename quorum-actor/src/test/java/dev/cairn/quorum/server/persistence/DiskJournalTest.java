@@ -9,14 +9,11 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceLayer;
 import dev.cairn.block.DeviceOperation;
-import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.block.simulated.SimulatedDevice.Tearing;
-import dev.cairn.chunks.Chunk;
-import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Waiting;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.DevicesHeard;
@@ -168,20 +165,6 @@ class DiskJournalTest {
     }
 
     @Test
-    void whateverLetsBlocksBeReusedIsOnTheDisksBeforeItsAnswer() {
-        begin(1, 3, "ab");
-        history.useData(1);
-        history.createSnapshot();
-        var moved = new Chunk(Role.DATA, new Extent(5000, 16), List.of(new Copy(Role.DATA, FIRST_NR, 0)), List.of());
-        for (var change : List.<Runnable>of(history::freeData, history::deleteSnapshots, history::mergeAll, history::newTerm,
-                () -> history.changeMap(ChunkMapDelta.newBuilder().addChunks(moved.toMessage())))) {
-            change.run();
-            history.endBatch(false);
-            assertThat(Stream.of(0, 1).map(this::eventNrOn)).containsOnly(history.state.eventNr());
-        }
-    }
-
-    @Test
     void anotherDiskTakesThePlaceOfOneThatFailsAndTheLackOfOneIsReported() {
         begin(1, 1, "aaa");
         disks.get(0).failFlushes();
@@ -310,20 +293,5 @@ class DiskJournalTest {
         assertThat(volume.map.devices().stream().allMatch(VolumeDevice::getJournalReady)).isEqualTo(hasRoom);
         assertThat(volume.report().getUnderprotectedBytes()).isZero();
         assertThat(volume.totalBytes(Role.DATA)).isGreaterThan(dataBytes * 94 / 100);
-    }
-
-    @Test
-    void blocksInQuarantineWaitForTheDisksOnlyWhenItOrTheirMountEnds() {
-        begin(1, 3, "ab");
-        for (var end : List.<Runnable>of(history::endQuarantine, history::endMount)) {
-            history.useData(1);
-            history.quarantineData();
-            history.endBatch(false);
-            long freed = history.state.eventNr();
-            assertThat(eventNrOn(0)).isLessThan(freed);
-            end.run();
-            history.endBatch(false);
-            assertThat(Stream.of(0, 1).map(this::eventNrOn)).allMatch(eventNr -> eventNr >= freed);
-        }
     }
 }

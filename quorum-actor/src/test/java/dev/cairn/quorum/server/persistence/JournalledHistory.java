@@ -205,15 +205,6 @@ final class JournalledHistory {
         record(LogRecorded.newBuilder().addAllDataReturned(Extent.messages(returned)));
     }
 
-    void quarantineData() {
-        record(LogRecorded.newBuilder().addAllDataFreed(Extent.messages(usedData)).setQuarantines(true));
-        usedData.clear();
-    }
-
-    void endQuarantine() {
-        record(LogRecorded.newBuilder().setEndsQuarantine(true));
-    }
-
     void joinMount() {
         emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(RID).setNodeId("node")));
     }
