@@ -152,7 +152,9 @@ public final class NodeTable {
     private void expel() {
         var cuts = new HashSet<Set<String>>();
         misses.forEach((miss, span) -> {
-            if (miss.proven || span.lastTick - span.firstTick >= CUT_AFTER.dividedBy(settings.tick())) {
+            // Only the time counts in which the missed machine was heard: it may have died just after a slow connection.
+            if (miss.proven
+                    || Math.min(span.lastTick, machineTicks.get(miss.to)) - span.firstTick >= CUT_AFTER.dividedBy(settings.tick())) {
                 cuts.add(Set.of(miss.from, miss.to));
             }
         });
