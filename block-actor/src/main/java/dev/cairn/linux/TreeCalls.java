@@ -52,7 +52,7 @@ public final class TreeCalls {
         return ("/proc/self/fd/" + fd).getBytes(StandardCharsets.US_ASCII);
     }
 
-    private static MemorySegment string(Arena arena, byte[] bytes) {
+    static MemorySegment string(Arena arena, byte[] bytes) {
         var string = arena.allocate(bytes.length + 1L);
         MemorySegment.copy(bytes, 0, string, JAVA_BYTE, 0, bytes.length);
         return string;

@@ -17,7 +17,7 @@ import java.nio.ByteOrder;
 /// One operation's own copy: the methods that change it are for its holder alone.
 final class Acl {
     static final int USER_OBJ = 1, USER = 2, GROUP_OBJ = 4, GROUP = 8, MASK = 16, OTHER = 32;
-    private static final int VERSION = 2, HEADER_BYTES = 4, ENTRY_BYTES = 8, TAG_AT = 0, PERMISSIONS_AT = 2;
+    private static final int VERSION = 2, HEADER_BYTES = 4, ENTRY_BYTES = 8, TAG_AT = 0, PERMISSIONS_AT = 2, ID_AT = 4;
     private static final int RWX = 7, ALL = 0777;
     private static final int ABSENT = -1;
     private static final VarHandle U16 = MethodHandles.byteArrayViewVarHandle(short[].class, ByteOrder.LITTLE_ENDIAN);
@@ -101,5 +101,20 @@ final class Acl {
         permissions(userAt, permissions(userAt) & mode >> 6);
         permissions(groupClassAt(), permissions(groupClassAt()) & mode >> 3);
         permissions(otherAt, permissions(otherAt) & mode);
+    }
+
+    /// The check of acl(5), for a user who is not the owner.
+    boolean permits(Credentials user, int fileGid, int wanted) {
+        boolean inGroup = false;
+        for (int at = HEADER_BYTES; at < bytes.length; at += ENTRY_BYTES) {
+            int id = tag(at) == GROUP_OBJ ? fileGid : (int) U32.get(bytes, at + ID_AT);
+            boolean grants = (permissions(at) & permissions(groupClassAt()) & wanted) == wanted;
+            if (tag(at) == USER && id == user.uid()) return grants;
+            if ((tag(at) == GROUP_OBJ || tag(at) == GROUP) && user.gids().contains(id)) {
+                if (grants) return true;
+                inGroup = true;
+            }
+        }
+        return !inGroup && (permissions(otherAt) & wanted) == wanted;
     }
 }

@@ -5,6 +5,7 @@ import static dev.cairn.transaction.Errno.EOPNOTSUPP;
 
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
@@ -61,7 +62,7 @@ public final class Acls {
         if (!acl.isMode()) Xattrs.put(tx, inode, ACCESS, acl.bytes());
     }
 
-    private static Acl stored(Tx tx, Inode inode, byte[] name) {
+    static Acl stored(ReadTx tx, Inode inode, byte[] name) {
         byte[] value = Xattrs.valueOrNull(tx, inode, name);
         if (value == null) return null;
         try {

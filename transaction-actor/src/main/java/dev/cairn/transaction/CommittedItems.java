@@ -49,6 +49,13 @@ public final class CommittedItems implements Items {
         return same;
     }
 
+    /// See [RunSet#notIn].
+    CommittedItems notIn(CommittedItems other) {
+        var part = new CommittedItems(runs.notIn(other.runs), cache);
+        part.salvages = salvages;
+        return part;
+    }
+
     public RunScrub scrub() {
         return new RunScrub(runs, cache);
     }

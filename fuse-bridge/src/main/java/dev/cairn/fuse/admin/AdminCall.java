@@ -1,10 +1,12 @@
 package dev.cairn.fuse.admin;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.filesystem.Credentials;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.fuse.calls.Call;
 import dev.cairn.fuse.calls.Ioctls;
 import dev.cairn.fuse.calls.Privileges;
+import dev.cairn.fuse.calls.Program;
 import dev.cairn.fuse.calls.Request;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.linux.Libc;
@@ -14,6 +16,8 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation;
+import java.util.HashSet;
+import java.util.Set;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
@@ -127,6 +131,15 @@ public final class AdminCall implements Call {
     boolean isOperator() {
         if (operator == null) operator = Privileges.isOperator(request.buffer);
         return operator;
+    }
+
+    Credentials credentials() {
+        if (isOperator()) return Credentials.ROOT;
+        // A group can also take a right away, so unknown groups are not the same as none.
+        if (request.buffer.pid() == 0) throw notPermitted("a caller whose groups are known");
+        var gids = new HashSet<>(Set.of(request.buffer.gid()));
+        Program.groups(request.buffer.pid()).forEach(gid -> gids.add(gid.intValue()));
+        return new Credentials(false, request.buffer.uid(), gids);
     }
 
     void requireOperator() {

@@ -1,15 +1,21 @@
 package dev.cairn.fuse.admin;
 
 import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.Credentials;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.TreeUsage;
+import dev.cairn.filesystem.diff.TreeDiff;
 import dev.cairn.filesystem.feed.Changes;
 import dev.cairn.filesystem.feed.Finding;
 import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.filesystem.names.DeletedFiles;
+import dev.cairn.fuse.calls.SnapshotAccess;
 import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.DiffSnapshotsReply;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.run.Needs;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -73,6 +79,25 @@ final class AdminScans {
         if (!call.isOperator() && uid != call.read(OperationKind.GETATTR, tx -> Attributes.get(tx, call.ino())).uid)
             throw call.notPermitted("root and the directory's owner");
         scan(call, OperationKind.SUM_TREE, true, view -> reply.setSumTree(TreeUsage.sum(view.items, call.ino())));
+    }
+
+    /// Paths begin at the volume's root. A caller who has opened `.snapshots` is not confined to a bind mount of some directory.
+    static void diffSnapshots(AdminCall call, AdminReply.Builder reply) {
+        var asked = call.asked.getDiffSnapshots();
+        var caller = call.credentials();
+        if (!call.request.buffer.isAboutSnapshotsDirectory()
+                || !caller.mayByMode(call.run(OperationKind.GETATTR, SnapshotAccess::directory), Credentials.SEARCH))
+            throw Errno.EACCES.failure();
+        if (asked.getFromNr() == 0) throw Errno.EINVAL.failure();
+        var snapshots = call.request.calls.client.snapshots;
+        var from = snapshots.open(asked.getFromNr());
+        Function<ReadTx, DiffSnapshotsReply> diff = to -> TreeDiff.page(from, to, asked, caller, FOUND_BYTES_MAX);
+        reply.setDiffSnapshots(asked.getToNr() != 0 ? diff.apply(snapshots.open(asked.getToNr()))
+                : scan(call, OperationKind.DIFF_SNAPSHOTS, asked.getFirstIno() == 0, view ->
+                        diff.apply(new SnapshotTx(view.items, view.horizon, null, from.space(), from.volumeSeconds(), from.format()))));
+        // Nothing pins a snapshot, and the blocks of a deleted one would look like damage.
+        snapshots.require(asked.getFromNr(), false);
+        if (asked.getToNr() != 0) snapshots.require(asked.getToNr(), false);
     }
 
     /// Answers with the oldest snapshot in which a file has the `srch.` attribute.

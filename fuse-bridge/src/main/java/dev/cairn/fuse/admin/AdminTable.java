@@ -73,6 +73,7 @@ final class AdminTable {
                     reply.setSnapshots(call.request.calls.client.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest())));
             case CHANGE_SNAPSHOTS -> new Row(SNAPSHOTS, OPERATOR, (call, reply) ->
                     reply.setSnapshotsChanged(call.request.calls.client.snapshots.change(call.asked.getChangeSnapshots())));
+            case DIFF_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminScans::diffSnapshots);
             case SEARCH_SNAPSHOTS -> new Row(SNAPSHOTS, OPERATOR, AdminScans::searchSnapshots);
 
             case BODY_NOT_SET -> new Row(QUESTION, ANYONE, (_, _) -> {

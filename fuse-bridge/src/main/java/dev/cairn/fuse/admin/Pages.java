@@ -70,6 +70,9 @@ public final class Pages {
                 request.getGetSnapshotsBuilder().setAfterNr(page.getLast().getNr());
                 return true;
             }
+            case DIFF_SNAPSHOTS -> {
+                return request.getDiffSnapshotsBuilder().setFirstIno(reply.getDiffSnapshots().getNextIno()).getFirstIno() != 0;
+            }
             case LIST_CHANGES -> {
                 request.getListChangesBuilder().clearManifest().setAt(reply.getListChanges().getMore());
                 return reply.getListChanges().hasMore();

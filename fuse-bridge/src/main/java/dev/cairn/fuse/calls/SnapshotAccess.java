@@ -17,7 +17,7 @@ import java.util.regex.Pattern;
 ///
 /// From format 4 on, a hidden attribute of the volume's root has the answer as text: the mode in octal digits, the uid and the gid,
 /// separated by spaces. Without the attribute everybody may enter.
-final class SnapshotAccess {
+public final class SnapshotAccess {
     private static final byte[] ATTRIBUTE = "cairn.hide.snapshots.access".getBytes(StandardCharsets.US_ASCII);
     private static final Pattern VALUE = Pattern.compile("([0-7]{1,3}) ([0-9]{1,10}) ([0-9]{1,10})");
     private static final int OPEN = 0555;
@@ -27,7 +27,7 @@ final class SnapshotAccess {
     private SnapshotAccess() {}
 
     /// The attributes of the volume's root, with the mode and the owners of `.snapshots`.
-    static Inode directory(Tx tx) {
+    public static Inode directory(Tx tx) {
         var inode = Attributes.get(tx, Inode.ROOT_INO);
         byte[] stored = Xattrs.valueOrNull(tx, inode, ATTRIBUTE);
         if (stored == null) {

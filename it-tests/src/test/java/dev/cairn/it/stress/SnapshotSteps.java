@@ -68,6 +68,23 @@ final class SnapshotSteps {
         }
     }
 
+    /// One machine overwrites a file, and the next one finds that and puts the file back.
+    static void restore(Run run) throws IOException {
+        SpaceSteps.makeRoom(run);
+        int node = run.anyNode();
+        int other = run.nodes.after(node);
+        var file = run.newName();
+        var bytes = run.anyBytes(run.anyLength(1 << 16));
+        Descriptor.create(run.side(node).resolve(file), bytes);
+        var name = create(run);
+        Files.writeString(run.side(node).resolve(file), "overwritten");
+        var path = run.side(other).resolve(file).toString();
+        assertThat(run.nodes.cairn(other, "snapshot", "diff", name, path).orFail().out()).isEqualTo("M\t" + path + "\n");
+        run.nodes.cairn(other, "snapshot", "restore", "--no-snapshot", name, path).orFail();
+        ReadSteps.compareContents(run.side(node).resolve(file), bytes);
+        Files.delete(run.side(node).resolve(file));
+    }
+
     /// A mode that one machine gives to `.snapshots` is that of all machines, and root still gets in.
     static void close(Run run) throws IOException {
         var name = any(run);

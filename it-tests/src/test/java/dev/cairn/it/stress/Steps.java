@@ -41,6 +41,7 @@ final class Steps {
             new Kind("kept-paths", 3, PathSteps::besideChanges),
             new Kind("range-locks", 5, LockSteps::rangeLocks),
             new Kind("counter", 2, LockSteps::counter),
+            new Kind("snapshot-restore", 3, SnapshotSteps::restore),
             new Kind("retain", 6, RetentionSteps::retain),
             new Kind("end-retention", 6, RetentionSteps::end),
             new Kind("snapshot", 8, SnapshotSteps::create),

@@ -14,14 +14,14 @@ import org.h2.mvstore.type.BasicDataType;
 import org.h2.mvstore.type.ByteArrayDataType;
 
 /// Makes sorted maps in one temporary file, which does not outlive the process.
-final class ScratchFile implements Supplier<SortedStore>, AutoCloseable {
+public final class ScratchFile implements Supplier<SortedStore>, AutoCloseable {
     private static final int CACHE_MIB = 24;
     private static final int UNSAVED_BYTES_MAX = 16 << 20;
 
     private final MVStore store;
     private int maps;
 
-    ScratchFile(Path directory) throws IOException {
+    public ScratchFile(Path directory) throws IOException {
         Path file = Files.createTempFile(directory, "cairn-repair", ".scratch");
         // Without a background thread the writer saves by itself, so unsaved changes cannot outgrow the heap.
         store = new MVStore.Builder().fileName(file.toString()).cacheSize(CACHE_MIB).autoCommitDisabled().open();

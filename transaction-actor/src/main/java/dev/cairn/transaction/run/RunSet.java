@@ -10,12 +10,14 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 
 /// The live runs of a volume, as one version of the manifest lists them. Immutable.
@@ -109,6 +111,18 @@ public final class RunSet {
         if (logIds.isEmpty()) return this;
         var left = new HashSet<>(logIds);
         return new RunSet(version, Arrays.stream(logs).filter(run -> !left.contains(run.id)).toArray(Run[]::new), levels);
+    }
+
+    /// The runs that `other` lacks, or has with another live window. Only their keys can have another value there.
+    public RunSet notIn(RunSet other) {
+        var others = new HashMap<Long, Run>();
+        other.all().forEach(run -> others.put(run.id, run));
+        UnaryOperator<Run[]> unshared = runs -> Arrays.stream(runs).filter(run -> {
+            var same = others.get(run.id);
+            return same == null || !same.firstKey.equals(run.firstKey) || !same.lastKey.equals(run.lastKey)
+                    || !same.ref.getInlineBlock().equals(run.ref.getInlineBlock());
+        }).toArray(Run[]::new);
+        return new RunSet(version, unshared.apply(logs), Arrays.stream(levels).map(unshared).toArray(Run[][]::new));
     }
 
     private RunSet changed(Set<Long> removed, List<RunRef> upserted, long newVersion) {

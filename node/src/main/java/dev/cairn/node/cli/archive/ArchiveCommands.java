@@ -8,7 +8,7 @@ public final class ArchiveCommands {
     public static final List<Class<? extends Cairn.Subcommand>> ALL = List.of(
             ReleaseCommand.class, StageCommand.class, UndeleteCommand.class, DataWaitingCommand.class, DataWaitErrCommand.class,
             PunchOfflineCommand.class, MoveBlocksCommand.class, SetattrCommand.class, SetAttrXCommand.class, GetAttrXCommand.class,
-            TierCommand.class);
+            TierCommand.class, VersionsCommand.class);
 
     private ArchiveCommands() {}
 }

@@ -1,25 +1,23 @@
 package dev.cairn.node.cli.archive;
 
+import static dev.cairn.node.cli.archive.TierVersions.describe;
+
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.proto.CatalogueInode;
+import dev.cairn.node.cli.archive.TierVersions.Version;
 import dev.cairn.proto.FileVersions;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Reason;
 import dev.cairn.text.Times;
-import dev.cairn.tier.BucketUsers;
-import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.restore.Extraction;
-import dev.cairn.tier.restore.PathVersions;
 import dev.cairn.tier.restore.Workshop;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
-import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -29,11 +27,7 @@ import java.nio.file.StandardCopyOption;
 import java.time.Instant;
 import java.time.ZoneId;
 import java.time.ZonedDateTime;
-import java.time.format.DateTimeFormatter;
-import java.time.format.DateTimeFormatterBuilder;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -44,8 +38,6 @@ import picocli.CommandLine.Parameters;
         description = {"Lists the versions that a tier has of a file, or brings one back.", "",
                 "The file may have been overwritten, replaced or deleted. The policy's history.keep says for how long versions stay."})
 final class TierVersionsCommand extends VolumeCommand.Printing implements Extraction.Listener {
-    private static final DateTimeFormatter WITH_MILLIS = new DateTimeFormatterBuilder().appendInstant(3).toFormatter(Locale.ROOT);
-
     @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name.")
     String name;
 
@@ -69,9 +61,6 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
     @Mixin
     DryRun dryRun = new DryRun();
 
-    /// @param origin the volume that had it before a restore; empty for this one
-    private record Version(CatalogueInode line, String origin) {}
-
     @Override
     public void run() throws IOException {
         if (restore == null && (to != null || replace)) {
@@ -87,7 +76,7 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
         var volume = Long.toHexString(statVolume(dir).getFsid());
         var tier = TierCommand.existing(dir, name);
         try (var store = Stores.open(tier.policy().bucket())) {
-            var versions = find(store, volume, tier.root().relativize(path));
+            var versions = new TierVersions(this, environment().absolute(scratch)).find(store, volume, tier.root().relativize(path));
             if (versions.isEmpty()) {
                 throw new CommandFailure("tier " + name + " has no version of " + file + ": 'cairn tier status DIR' shows what it keeps");
             }
@@ -96,9 +85,10 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
                 return;
             }
             var candidates = versions.reversed().stream()
-                    .filter(one -> one.line.getMode() != 0 && one.line.getStoredMs() <= at.toEpochMilli()).toList();
+                    .filter(one -> one.line().getMode() != 0 && one.line().getStoredMs() <= at.toEpochMilli()).toList();
             // An origin that lives on has later versions, which only their own time selects.
-            var version = Stream.concat(candidates.stream().filter(one -> one.line.getStoredMs() == at.toEpochMilli()), candidates.stream())
+            var version = Stream.concat(candidates.stream().filter(one -> one.line().getStoredMs() == at.toEpochMilli()),
+                    candidates.stream())
                     .findFirst().orElseThrow(() -> new CommandFailure("tier %s has no version of %s from %s: its oldest is from %s"
                             .formatted(name, file, at, describe(versions.getFirst()).getStored())));
             var target = target(path, version);
@@ -114,48 +104,8 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
         }
     }
 
-    /// The versions of the volumes that this one was restored from come first.
-    private List<Version> find(ObjectStore store, String own, Path path) throws IOException {
-        var versions = new ArrayList<Version>();
-        for (var origin : new BucketUsers(store, own).origins()) {
-            int first = versions.size();
-            try {
-                for (var line : read(store, origin, path, false)) {
-                    // No agent looks after that catalogue, so it also names what has expired.
-                    var copy = TierCopy.of(line);
-                    if (copy == null ? line.getMode() != 0 || versions.size() > first : store.size(copy.object()) >= 0) {
-                        versions.add(new Version(line, origin));
-                    }
-                }
-            } catch (StoreException e) {
-                progress().warn(e.getMessage() + "; the versions of volume " + origin + " are missing");
-            }
-        }
-        read(store, own, path, true).forEach(line -> versions.add(new Version(line, "")));
-        return versions;
-    }
-
-    private List<CatalogueInode> read(ObjectStore store, String volume, Path path, boolean isOwn) throws IOException {
-        try (var tree = CatalogueTree.ofVersions(environment().absolute(scratch)).load(new Catalogue(store, volume),
-                (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), (_, why) -> {
-                    progress().warn(why.getMessage() + "; versions may be missing");
-                    failIf(isOwn);
-                })) {
-            progress().now("");
-            return PathVersions.of(tree, path);
-        }
-    }
-
-    private static FileVersions.Version describe(Version version) {
-        var line = version.line;
-        var copy = TierCopy.of(line);
-        return FileVersions.Version.newBuilder().setStored(WITH_MILLIS.format(Instant.ofEpochMilli(line.getStoredMs())))
-                .setDeleted(line.getMode() == 0).setSize(copy == null ? 0 : copy.size()).setMtimeSec(line.getMtimeSec())
-                .setObject(copy == null ? "" : copy.object()).setOrigin(version.origin).build();
-    }
-
     private void list(List<Version> lines) {
-        var versions = lines.stream().map(TierVersionsCommand::describe).toList();
+        var versions = lines.stream().map(TierVersions::describe).toList();
         if (json) {
             json(FileVersions.newBuilder().addAllVersions(versions).build());
             return;
@@ -206,7 +156,7 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
         try (var workshop = workshopFor(tier, target); var tree = new CatalogueTree(environment().absolute(scratch))) {
             var made = workshop.dir().resolve("file");
             progress().now("fetching " + Bytes.human(describe(version).getSize()));
-            new Extraction(store, tree, workshop.dir(), this).extract(made.getFileName(), version.line);
+            new Extraction(store, tree, workshop.dir(), this).extract(made.getFileName(), version.line());
             progress().now("");
             if (replace) {
                 Files.move(made, target, StandardCopyOption.ATOMIC_MOVE);

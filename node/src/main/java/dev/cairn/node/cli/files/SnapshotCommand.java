@@ -6,6 +6,7 @@ import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
@@ -22,14 +23,14 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "snapshot", subcommands = {SnapshotCommand.Create.class, SnapshotCommand.Listing.class, SnapshotCommand.Delete.class,
-        SnapshotCommand.Schedule.class},
-        description = {"Makes, lists and deletes read-only snapshots of a whole volume.", "",
+        SnapshotCommand.Schedule.class, SnapshotDiffCommand.class, SnapshotRestoreCommand.class},
+        description = {"Makes, lists, compares, restores and deletes read-only snapshots of a whole volume.", "",
             "A snapshot's files are below .snapshots/NAME in the volume's root. 'chmod 700 .snapshots' closes all snapshots to users.",
             "See docs/guides/snapshots.md."})
 final class SnapshotCommand extends Cairn.Subcommand {
     @Override
     public void run() {
-        throw usage("give a command: create, list, delete or schedule");
+        throw usage("give a command: create, list, diff, restore, delete or schedule");
     }
 
     /// For `df` and `usage`.
@@ -40,7 +41,13 @@ final class SnapshotCommand extends Cairn.Subcommand {
                 Bytes.human(space.getMetadata().getSnapshots() * SpacePools.METADATA_BLOCK_BYTES));
     }
 
-    private static SnapshotsChanged change(VolumeCommand command, Path mount, ChangeSnapshots.Builder change) {
+    static SnapshotInfo named(VolumeCommand command, Path mount, String name) {
+        var found = command.ask(mount, request -> request.setGetSnapshots(GetSnapshots.newBuilder().setName(name))).getSnapshots();
+        return found.getSnapshotsList().stream().filter(one -> one.getName().equals(name)).findFirst()
+                .orElseThrow(() -> new CommandFailure("there is no snapshot " + name + ": 'cairn snapshot list DIR' shows them"));
+    }
+
+    static SnapshotsChanged change(VolumeCommand command, Path mount, ChangeSnapshots.Builder change) {
         var changed = command.ask(mount, request -> request.setChangeSnapshots(change)).getSnapshotsChanged();
         if (!changed.getRefused().isEmpty()) throw new CommandFailure(changed.getRefused());
         return changed;

@@ -1,0 +1,183 @@
+package dev.cairn.linux;
+
+import static java.lang.foreign.ValueLayout.ADDRESS;
+import static java.lang.foreign.ValueLayout.JAVA_INT;
+import static java.lang.foreign.ValueLayout.JAVA_LONG;
+
+import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.lang.invoke.MethodHandle;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
+import java.time.Instant;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.Function;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/// A file of any type, held by an O_PATH descriptor. All calls reach this very inode, so root can work in a user's directory although
+/// that user may put a symbolic link in the place of any name.
+@NullMarked
+public final class HeldFile implements AutoCloseable {
+    public static final int DIRECTORY = 0040000;
+    public static final int REGULAR = 0100000;
+    public static final int SYMLINK = 0120000;
+    private static final int TYPE = 0170000;
+    private static final int AT_SYMLINK_FOLLOW = 0x400;
+    private static final int O_CREAT = 0100;
+    private static final MethodHandle LINKAT = Binding.call("linkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_INT);
+    private static final MethodHandle CHOWN = Binding.call("chown", JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
+    private static final MethodHandle UTIMENSAT = Binding.call("utimensat", JAVA_INT, JAVA_INT, ADDRESS, ADDRESS, JAVA_INT);
+    private static final MethodHandle SETXATTR = Binding.call("setxattr", JAVA_INT, ADDRESS, ADDRESS, ADDRESS, JAVA_LONG, JAVA_INT);
+    private static final MethodHandle REMOVEXATTR = Binding.call("removexattr", JAVA_INT, ADDRESS, ADDRESS);
+
+    public record Status(int mode, long ino, long rdev, int links, int uid, int gid, long bytes, FileTime atime,
+            FileTime mtime, FileTime ctime) {
+        public int type() {
+            return mode & TYPE;
+        }
+    }
+
+    private final int fd;
+    private final Status status;
+
+    private HeldFile(int fd) throws IOException {
+        this.fd = require(fd);
+        try {
+            status = currentStatus();
+        } catch (IOException e) {
+            close();
+            throw e;
+        }
+    }
+
+    public static HeldFile open(Path path) throws IOException {
+        return new HeldFile(descriptor(path));
+    }
+
+    private static int descriptor(Path path) {
+        return Libc.open(FileNames.text(path), TreeCalls.O_PATH | Libc.O_NOFOLLOW | Libc.O_CLOEXEC);
+    }
+
+    /// Null if this directory has no such name.
+    public @Nullable HeldFile child(Path name) throws IOException {
+        int child = descriptor(path().resolve(name));
+        return child == -Libc.ENOENT ? null : new HeldFile(child);
+    }
+
+    /// Makes an empty file of any type but a symbolic link in this directory. Only its maker may use it.
+    public HeldFile make(Path name, int type, long rdev) throws IOException {
+        var path = path().resolve(name);
+        if (type == REGULAR) {
+            // The mode of this open is 0.
+            return new HeldFile(Libc.open(FileNames.text(path), O_CREAT | Libc.O_EXCL | Libc.O_CLOEXEC));
+        }
+        require(TreeCalls.make(FileNames.bytes(path), type | 0700, rdev));
+        return made(path, type);
+    }
+
+    public HeldFile makeSymlink(Path name, Path target) throws IOException {
+        return made(Files.createSymbolicLink(path().resolve(name), target), SYMLINK);
+    }
+
+    private static HeldFile made(Path path, int type) throws IOException {
+        var made = open(path);
+        if (made.status.type() != type || made.status.uid != Libc.effectiveUid() || made.status.links > (type == DIRECTORY ? 2 : 1)) {
+            made.close();
+            throw new IOException("another program has replaced it meanwhile");
+        }
+        return made;
+    }
+
+    /// Leads to this inode, also if it is a symbolic link.
+    public Path path() {
+        return Path.of("/proc/self/fd/" + fd);
+    }
+
+    /// As it was when the file was opened.
+    public Status status() {
+        return status;
+    }
+
+    /// Unlike the device number, this tells a bind mount from its surroundings.
+    public int mountId() throws IOException {
+        return Files.readAllLines(Path.of("/proc/self/fdinfo/" + fd)).stream().filter(line -> line.startsWith("mnt_id:"))
+                .mapToInt(line -> Integer.parseInt(line.split("\\s+")[1])).findFirst().orElseThrow();
+    }
+
+    public boolean isDirectory() {
+        return status.type() == DIRECTORY;
+    }
+
+    public Status currentStatus() throws IOException {
+        var all = Files.readAttributes(path(), "unix:mode,ino,rdev,nlink,uid,gid,size,lastAccessTime,lastModifiedTime,ctime");
+        Function<String, Object> field = name -> Objects.requireNonNull(all.get(name));
+        return new Status((int) field.apply("mode"), (long) field.apply("ino"), (long) field.apply("rdev"),
+                (int) field.apply("nlink"), (int) field.apply("uid"), (int) field.apply("gid"), (long) field.apply("size"),
+                (FileTime) field.apply("lastAccessTime"), (FileTime) field.apply("lastModifiedTime"), (FileTime) field.apply("ctime"));
+    }
+
+    public void link(HeldFile dir, Path name) throws IOException {
+        Binding.runOrThrow("link", (errno, arena) -> (int) LINKAT.invokeExact(errno, Libc.AT_FDCWD, cPath(arena), dir.fd,
+                TreeCalls.string(arena, FileNames.bytes(name)), AT_SYMLINK_FOLLOW));
+    }
+
+    public void setOwner(int uid, int gid) throws IOException {
+        Binding.runOrThrow("chown", (errno, arena) -> (int) CHOWN.invokeExact(errno, cPath(arena), uid, gid));
+    }
+
+    public void setMode(int mode) throws IOException {
+        require(TreeCalls.mode(FileNames.bytes(path()), mode & ~TYPE));
+    }
+
+    public void setTimes(Instant atime, Instant mtime) throws IOException {
+        Binding.runOrThrow("utimensat", (errno, arena) -> (int) UTIMENSAT.invokeExact(errno, Libc.AT_FDCWD, cPath(arena),
+                arena.allocateFrom(JAVA_LONG, atime.getEpochSecond(), atime.getNano(), mtime.getEpochSecond(), mtime.getNano()), 0));
+    }
+
+    /// The attributes that listxattr shows, ACLs among them.
+    public Map<String, ByteBuffer> xattrs() throws IOException {
+        var all = new HashMap<String, ByteBuffer>();
+        for (byte[] name : Objects.requireNonNullElse(TreeCalls.xattrs(fd), List.<byte[]>of())) {
+            byte[] value = TreeCalls.xattr(fd, name);
+            if (value != null) {
+                all.put(FileNames.text(name), ByteBuffer.wrap(value));
+            }
+        }
+        return all;
+    }
+
+    /// @param value null removes the attribute
+    public void setXattr(String name, @Nullable ByteBuffer value) throws IOException {
+        Binding.runOrThrow("xattr " + name, (errno, arena) -> {
+            var cName = TreeCalls.string(arena, FileNames.bytes(name));
+            if (value == null) {
+                return (int) REMOVEXATTR.invokeExact(errno, cPath(arena), cName);
+            }
+            var bytes = arena.allocate(value.remaining()).copyFrom(MemorySegment.ofBuffer(value));
+            return (int) SETXATTR.invokeExact(errno, cPath(arena), cName, bytes, bytes.byteSize(), 0);
+        });
+    }
+
+    private MemorySegment cPath(Arena arena) {
+        return arena.allocateFrom(path().toString());
+    }
+
+    private static int require(int answer) throws IOException {
+        if (answer < 0) {
+            throw new IOException(Libc.reason(-answer));
+        }
+        return answer;
+    }
+
+    @Override
+    public void close() {
+        Libc.close(fd);
+    }
+}

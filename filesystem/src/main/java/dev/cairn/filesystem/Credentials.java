@@ -1,0 +1,23 @@
+package dev.cairn.filesystem;
+
+import dev.cairn.transaction.ReadTx;
+import java.util.Set;
+import org.jspecify.annotations.NullMarked;
+
+/// A caller whose permissions the node checks itself, because the answer names files that the kernel has not looked up.
+@NullMarked
+public record Credentials(boolean privileged, int uid, Set<Integer> gids) {
+    public static final Credentials ROOT = new Credentials(true, 0, Set.of());
+    public static final int READ = 4;
+    public static final int SEARCH = 1;
+
+    public boolean may(ReadTx tx, Inode inode, int wanted) {
+        var acl = privileged || inode.uid == uid ? null : Acls.stored(tx, inode, Acls.ACCESS);
+        return acl == null ? mayByMode(inode, wanted) : acl.permits(this, inode.gid, wanted);
+    }
+
+    public boolean mayByMode(Inode inode, int wanted) {
+        int shift = inode.uid == uid ? 6 : gids.contains(inode.gid) ? 3 : 0;
+        return privileged || ((inode.mode >> shift) & wanted) == wanted;
+    }
+}

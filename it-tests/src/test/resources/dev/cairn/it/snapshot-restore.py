@@ -1,0 +1,182 @@
+"""Stories of SnapshotRestoreTest: STORY QUICK_LAUNCHER LAUNCHER MOUNT OTHER_MOUNT SEED. The quick launcher always runs as root."""
+import json, os, random, shutil, stat, subprocess, sys
+
+story, quick, launcher, mount, other, seed = sys.argv[1:]
+rng = random.Random(int(seed))
+os.chdir(mount)
+USER = ['setpriv', '--reuid=1234', '--regid=1234', '--groups=77']
+
+
+def cairn(*words, code=0, user=False):
+    ran = subprocess.run((USER + [launcher] if user else [quick]) + list(words), capture_output=True, text=True, errors='surrogateescape')
+    assert ran.returncode == code, (words, ran)
+    return ran.stdout + (ran.stderr if code else '')
+
+
+def sh(script):
+    subprocess.run(['bash', '-euc', script], check=True)
+
+
+def same(found, expected):
+    assert found == expected, f'\nfound    {found!r}\nexpected {expected!r}'
+
+
+def walk(root, top='t'):
+    """Maps each path to its inode number, and to all that a restore has to bring back."""
+    path = os.path.join(root, top)
+    s = os.lstat(path)
+    contents = (open(path, 'rb').read(), s.st_blocks // 8) if stat.S_ISREG(s.st_mode) else os.readlink(path) if stat.S_ISLNK(s.st_mode) else None
+    xattrs = {name: os.getxattr(path, name, follow_symlinks=False) for name in os.listxattr(path, follow_symlinks=False)}
+    tree = {top: (s.st_ino % 2**44, (s.st_mode, s.st_uid, s.st_gid, s.st_mtime_ns, hash(str(sorted(xattrs.items()))), hash(contents)))}
+    for name in os.listdir(path) if stat.S_ISDIR(s.st_mode) else []:
+        tree.update(walk(root, f'{top}/{name}'))
+    return tree
+
+
+def same_tree(found, expected):
+    def shape(tree):
+        return {path: (state, sorted(link for link in tree if tree[link][0] == ino)) for path, (ino, state) in tree.items()}
+    found, expected = shape(found), shape(expected)
+    for path in found.keys() | expected.keys():
+        same((path, found.get(path)), (path, expected.get(path)))
+
+
+def write(path):
+    with open(os.open(path, os.O_CREAT | os.O_WRONLY), 'wb') as file:
+        file.seek(rng.choice([0, 0, 5000, 70000]))
+        file.write(rng.randbytes(rng.randrange(1, 6000)))
+
+
+def change():
+    everything = sorted(os.path.join(at, name) for at, dirs, files in os.walk('t') for name in dirs + files)
+    new = rng.choice(['t'] + [path for path in everything if os.path.isdir(path)]) + '/' + rng.choice('abcde\n\\ä') * rng.choice([1, 90])
+    free = not os.path.lexists(new)
+    path = rng.choice(everything or ['t'])
+    is_file, is_dir = os.path.isfile(path), os.path.isdir(path)
+    s = os.lstat(path)
+    steps = [
+        (free, lambda: write(new)), (free, lambda: write(new)), (free, lambda: os.mkdir(new)),
+        (free, lambda: os.symlink('nowhere//x/', new) if rng.random() < .7 else os.mkfifo(new)),
+        (free and not is_dir, lambda: os.link(path, new, follow_symlinks=False)),
+        ((free or not is_dir and not os.path.isdir(new)) and not new.startswith(path + '/'), lambda: os.rename(path, new)),
+        (path != 't', lambda: shutil.rmtree(path) if is_dir else os.unlink(path)),
+        (is_file, lambda: (write(path), os.utime(path, ns=(0, s.st_mtime_ns)))),
+        (is_file and free, lambda: (write(new), os.rename(new, path))),
+        (is_file, lambda: os.truncate(path, rng.randrange(90000))),
+        (is_file or is_dir, lambda: os.chmod(path, rng.randrange(0o10000))),
+        (is_file or is_dir, lambda: os.setxattr(path, 'user.' + rng.choice('xy'), rng.randbytes(rng.choice([0, 3000])))),
+        (is_file or is_dir, lambda: subprocess.check_call(['setfacl', '-m', f'{"d:" * is_dir}u:{rng.randrange(9)}:rx', path])),
+        (True, lambda: os.lchown(path, rng.randrange(3), rng.randrange(3))),
+        (True, lambda: os.setxattr(path, 'cairn.hide.note', rng.randbytes(3), follow_symlinks=False))]
+    rng.choice([step for possible, step in steps if possible])()
+    fd = os.open('t', os.O_RDONLY)
+    os.fsync(fd)
+    os.close(fd)
+
+
+def compare_diff(snapshots, before, after):
+    """Which of several hard links counts as renamed is open, so a rename is taken as a removal and an addition."""
+    def names(tree):
+        return {(tree.get(os.path.dirname(path), [0])[0], os.path.basename(path), ino): path for path, (ino, _) in tree.items()}
+    old, new, states = names(before), names(after), dict(before.values())
+    gone, came, changed, added = [], [], [], []
+    for row in map(json.loads, cairn('snapshot', 'diff', '--json', *snapshots, other + '/t').splitlines()):
+        path, ino = row['path'], int(row['ino'])
+        if row['changes'] == ['replaced']:
+            gone.append(old[after[os.path.dirname(path)][0], os.path.basename(path), ino])
+            came.append(path)
+        elif row['what'] == 'renamed':
+            same(before[row['old_path']][0], after[path][0])
+            gone.append(row['old_path'])
+            came.append(path)
+        else:
+            {'added': added, 'removed': gone, 'changed': changed}[row['what']].append(path)
+            assert row['what'] == 'changed' or not (ino in {key[2] for key in old.keys() - new} & {key[2] for key in new.keys() - old}
+                                                    and row['directory']), 'a renamed tree is one row'
+    same(sorted(gone), sorted(old[key] for key in old.keys() - new))
+    same(sorted(came + added), sorted(new[key] for key in new.keys() - old))
+    assert set(changed) <= after.keys()
+    for path, (ino, state) in after.items():
+        assert changed.count(path) == (states.get(ino, state) != state and path not in added), (states.get(ino), state, path)
+
+
+def history():
+    os.mkdir('t')
+    saved = {}
+    for round in range(6):
+        for _ in range(150 if round == 0 else 60):
+            change()
+        cairn('snapshot', 'create', f's{round}', mount)
+        saved[f's{round}'] = walk(mount)
+        for _ in range(20):
+            change()
+        a, b = rng.choice(list(saved)), rng.choice(list(saved))
+        present = walk(mount)
+        compare_diff([a, b], saved[a], saved[b])
+        compare_diff([a], saved[a], present)
+        cairn('snapshot', 'restore', '--dry-run', '--delete', a, 't')
+        same(walk(mount), present)
+        undo = json.loads(cairn('snapshot', 'restore', '--json', '--delete', a, 't'))['undo_snapshot']
+        same_tree(walk(other), saved[a])
+        assert 'nothing to restore' in cairn('snapshot', 'restore', '--delete', a, 't')
+        if round % 2:
+            cairn('snapshot', 'restore', '--delete', undo, 't')
+            same_tree(walk(other), present)
+
+
+def owner():
+    sh("""chmod 755 . ..; mkdir -m 700 .cairn; mkdir -p t/{photos/2026,sealed} secret shared denied
+          for f in t/{report,kept,photos/2026/a,sealed/b} {secret,shared,denied}/f; do echo good >$f; done; ln t/report t/link
+          setfattr -n user.x -v 1 t/sealed/b; chmod 444 t/sealed/b; chmod 555 t/sealed; chown -R 1234:77 t
+          chmod 711 secret; chmod 700 shared; setfacl -m g:77:rx shared; setfacl -m u:1234:- denied""")
+    cairn('snapshot', 'create', 'good', mount)
+    good = walk(mount)
+    sh(r"""for f in t/report {secret,shared,denied}/f; do echo junk >$f; done; mv t/photos t/pics; rm t/sealed/b
+           touch t/$'odd\n\xff' t/.cairn-restore-0123456789abcdef""")
+    cairn('snapshot', 'create', 'bad', mount)
+    same(sorted(cairn('snapshot', 'diff', 'good', 'bad', '.', user=True).replace(mount + '/', '').splitlines()),
+         ['+\tt/.cairn-restore-0123456789abcdef', '+\tt/odd\\n\\xff', '-\tt/sealed/b', 'M\tshared/f', 'M\tt/', 'M\tt/link', 'M\tt/report',
+          'M\tt/sealed/', 'R\tt/photos/ -> t/pics/'])
+    same(cairn('snapshot', 'diff', '-0', 'good', 't/pics/2026', user=True), f'R\0{mount}/t/photos\0{mount}/t/pics\0')
+    versions = cairn('versions', 't/report', user=True)
+    assert f'cairn snapshot restore good {mount}/t/report' in versions and 'only root' in versions, versions
+    same([one['snapshots'] for one in json.loads(cairn('versions', '--json', 't/kept'))['versions']], [['good', 'bad']])
+    assert 'kept       2 newer' in cairn('snapshot', 'restore', 'good', 't', user=True)
+    restored = walk(other)
+    same(restored['t/kept'], good['t/kept'])
+    same(sorted(restored.keys() - good), ['t/odd\n\udcff', 't/pics', 't/pics/2026', 't/pics/2026/a'])
+    same_tree({path: restored[path] for path in good}, good)
+    assert 'may not write' in cairn('snapshot', 'restore', 'good', 'shared/f', user=True, code=1)
+    sh('chmod 700 .snapshots')
+    assert 'closed to you' in cairn('snapshot', 'diff', 'good', 't', user=True, code=1)
+
+
+def refusals():
+    sh('mkdir -p t/{d/e,m} outside; echo good | tee t/{a,z,d/e/f} >outside/f; head -c 140M /dev/zero >large')
+    sh('head -c 2M /dev/zero >limited; chown 5 limited')
+    cairn('snapshot', 'create', 'good', mount)
+    sh('echo junk | tee t/a >t/z; rm -r large limited t/d; ln -s ../outside t/d')
+    cairn('retain', '--until', 'forever', 't/z')
+    before, outside = walk(mount), walk(mount, 'outside')
+    refusal = cairn('snapshot', 'restore', 'good', 't', code=1)
+    assert 't/z cannot be restored: it is retained' in refusal and 't/d cannot be restored: it is a directory on only' in refusal, refusal
+    assert 'the restore needs 140M' in cairn('snapshot', 'restore', 'good', 'large', code=1)
+    assert 'does not have' in cairn('snapshot', 'restore', '--delete', 'good', 'typo', code=1)
+    assert 'neither side has' in cairn('snapshot', 'diff', 'good', 'typo', code=1)
+    cairn('retain', '--end', 't/z')
+    cairn('quota', 'set', '--user', '5', '--size', '1M', mount)
+    assert 'quota of user 5' in cairn('snapshot', 'restore', 'good', 'limited', code=1)
+    sh('mount --bind outside t/m')
+    try:
+        assert 'something is mounted there' in cairn('snapshot', 'restore', '--delete', 'good', 't', code=1)
+    finally:
+        sh('umount t/m')
+    same((walk(mount), os.listdir('.snapshots')), (before, ['good']))
+    cairn('snapshot', 'restore', '--delete', 'good', 't')
+    same(walk(mount, 'outside'), outside)
+    sh('rm -r t')
+    cairn('snapshot', 'restore', 'good', 't/d/e/f')
+    same(sorted(walk(mount)), ['t', 't/d', 't/d/e', 't/d/e/f'])
+
+
+globals()[story]()

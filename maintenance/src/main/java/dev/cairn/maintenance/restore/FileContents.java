@@ -1,0 +1,81 @@
+package dev.cairn.maintenance.restore;
+
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.fuse.admin.Pages;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.Libc;
+import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.MapExtents;
+import dev.cairn.proto.StatMore;
+import dev.cairn.proto.StatMoreReply;
+import dev.cairn.transaction.SnapshotNodes;
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.util.function.LongConsumer;
+import org.jspecify.annotations.NullMarked;
+
+/// Compares and copies the contents of regular files.
+@NullMarked
+final class FileContents {
+    private static final long STEP_BYTES = 16 << 20;
+
+    private FileContents() {}
+
+    static StatMoreReply statMore(HeldFile file) throws IOException {
+        return ask(file, AdminRequest.newBuilder().setStatMore(StatMore.getDefaultInstance()).build()).getStatMore();
+    }
+
+    private static AdminReply ask(HeldFile file, AdminRequest request) throws IOException {
+        var reply = AdminIoctl.call(file.path(), request);
+        if (reply.getErrno() != 0) {
+            throw new IOException(Libc.reason(reply.getErrno()));
+        }
+        return reply;
+    }
+
+    /// The space that a copy takes.
+    static long allocatedBytes(HeldFile file) throws IOException {
+        var stat = statMore(file);
+        return (stat.getOnlineBlocks() + stat.getOfflineBlocks()) * Sizes.BLOCK_BYTES;
+    }
+
+    /// The data_version of an inode answers without a read, and so without a recall. Otherwise size and time prove nothing, but only
+    /// files that agree in them are worth a comparison: an earlier restore has made those.
+    static boolean areEqual(HeldFile saved, HeldFile live) throws IOException {
+        if (saved.status().bytes() != live.status().bytes() || !Files.isReadable(live.path())) {
+            return false;
+        }
+        if (SnapshotNodes.ino(saved.status().ino()) == live.status().ino()) {
+            return statMore(saved).getDataVersion() == statMore(live).getDataVersion();
+        }
+        return saved.status().mtime().equals(live.status().mtime()) && Files.mismatch(saved.path(), live.path()) < 0;
+    }
+
+    /// Holes stay holes.
+    static void copy(HeldFile saved, HeldFile empty, LongConsumer copiedBytes) throws IOException {
+        long size = saved.status().bytes();
+        try (var from = FileChannel.open(saved.path()); var to = new RandomAccessFile(empty.path().toFile(), "rw")) {
+            var request = AdminRequest.newBuilder().setMapExtents(MapExtents.getDefaultInstance()).build();
+            while (request != null) {
+                var page = ask(saved, request);
+                for (var extent : page.getMapExtents().getRowsList()) {
+                    long end = extent.getUnwritten() ? 0 : Math.min(size, (extent.getLogical() + extent.getCount()) * Sizes.BLOCK_BYTES);
+                    for (long at = extent.getLogical() * Sizes.BLOCK_BYTES; at < end; ) {
+                        long bytes = from.transferTo(at, Math.min(STEP_BYTES, end - at), to.getChannel().position(at));
+                        if (bytes <= 0) {
+                            throw new IOException("the snapshot's file ends at byte " + at + " of " + size);
+                        }
+                        at += bytes;
+                        copiedBytes.accept(bytes);
+                    }
+                }
+                request = Pages.next(request, page);
+            }
+            to.setLength(size);
+        }
+    }
+}
