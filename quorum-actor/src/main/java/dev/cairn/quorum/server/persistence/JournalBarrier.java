@@ -25,6 +25,7 @@ final class JournalBarrier {
     private long roundNanos;
     private boolean awaitsAll;
     private boolean couldLag;
+    private boolean hasChangedFiles;
 
     JournalBarrier(long nowNanos) {
         roundNanos = nowNanos;
@@ -48,6 +49,11 @@ final class JournalBarrier {
             barrierEventNr = eventNr;
         }
         for (var event : batch) {
+            // Another history takes a disk without asking if its replica shows no change since a recovery.
+            if (!hasChangedFiles && event.getLogRecorded().hasRun()) {
+                hasChangedFiles = true;
+                barrierEventNr = eventNr;
+            }
             if (event.getLogRecorded().getQuarantines()) {
                 quarantineEventNr = eventNr;
             } else if (event.getLogRecorded().getEndsQuarantine() || event.hasMountGone()) {

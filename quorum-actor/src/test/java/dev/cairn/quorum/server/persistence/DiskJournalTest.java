@@ -151,6 +151,8 @@ class DiskJournalTest {
     void aCommitThatFreesNothingReachesOneDiskOfEachMachineWithTheNextRoundOrAStop() {
         begin(1, 3, "aabbc");
         history.commitInline(100);
+        history.sync();
+        history.commitInline(100);
         history.endBatch(false);
         assertThat(eventNrOn(0)).isLessThan(history.state.eventNr());
         pass(2);

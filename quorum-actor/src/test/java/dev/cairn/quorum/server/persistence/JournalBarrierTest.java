@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.TextFormat;
 import dev.cairn.proto.ServerEvent;
 import java.util.List;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -28,6 +29,13 @@ class JournalBarrierTest {
         add(event);
         assertThat(barrier.isPassed(List.of(1L, 0L, 0L))).isFalse();
         assertThat(barrier.isPassed(List.of(1L, 0L, 1L))).isTrue();
+    }
+
+    @Test
+    void onlyTheFirstChangeOfATermWaitsForTheDisks() throws TextFormat.ParseException {
+        add("log_recorded { run {} }", "log_recorded { run {} }");
+        assertThat(barrier.isPassed(List.of(0L, 0L))).isFalse();
+        assertThat(barrier.isPassed(List.of(1L, 1L))).isTrue();
     }
 
     @ParameterizedTest
