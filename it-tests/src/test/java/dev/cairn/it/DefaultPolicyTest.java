@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.node.config.ThisUser;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -50,9 +51,10 @@ class DefaultPolicyTest {
                 TestVolume.cairn("tier", "status", mount).orFail();
 
                 TestVolume.shell("kill -STOP " + agent.pid()).orFail();
-                Awaitility.await().atMost(PATIENCE).pollInterval(Duration.ofSeconds(2)).untilAsserted(() ->
-                        assertThat(TestVolume.cairn("status", "--state", volume.state.toString()).out())
-                                .containsPattern("the oldest uncopied change has been due for ([2-5][0-9] s|[12] min)"));
+                awaitStatus(volume, "the oldest uncopied change has been due for ([2-5][0-9] s|[12] min)");
+
+                Files.delete(volume.mount.resolve(".cairn/tiers/cold/policy.conf"));
+                awaitStatus(volume, "tier-missing");
             } finally {
                 for (var process : running) {
                     var children = process.descendants().toList();
@@ -61,6 +63,11 @@ class DefaultPolicyTest {
                 }
             }
         }
+    }
+
+    private static void awaitStatus(TestVolume volume, String pattern) {
+        Awaitility.await().atMost(PATIENCE).pollInterval(Duration.ofSeconds(2)).untilAsserted(() ->
+                assertThat(TestVolume.cairn("status", "--state", volume.state.toString()).out()).containsPattern(pattern));
     }
 
     private static void awaitInStore(String store, String path) {

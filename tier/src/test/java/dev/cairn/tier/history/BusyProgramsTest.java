@@ -5,18 +5,24 @@ import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.slf4j.LoggerFactory;
 
 /// Plays the first weeks of seeded [Year]s. `-Dcairn.seed=N` plays one with its log, and `-Dcairn.seeds=N` so many.
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class BusyProgramsTest {
     private static final Logger ROOT = (Logger) LoggerFactory.getLogger(Logger.ROOT_LOGGER_NAME);
     private static final Long SEED = Long.getLong("cairn.seed");
 
-    static LongStream seeds() {
+    LongStream seeds() {
         return SEED != null ? LongStream.of(SEED)
-                : LongStream.rangeClosed(1, Long.getLong("cairn.seeds", System.getProperty("cairn.long") == null ? 3 : 60));
+                : LongStream.rangeClosed(1, Long.getLong("cairn.seeds", System.getProperty("cairn.long") == null ? usualSeeds() : 60));
+    }
+
+    int usualSeeds() {
+        return 4;
     }
 
     int days() {

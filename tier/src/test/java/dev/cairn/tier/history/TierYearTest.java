@@ -6,6 +6,11 @@ import org.junit.jupiter.api.Tag;
 @Tag("slow")
 class TierYearTest extends BusyProgramsTest {
     @Override
+    int usualSeeds() {
+        return 1;
+    }
+
+    @Override
     int days() {
         return 366;
     }

@@ -49,6 +49,7 @@ final class Year {
     private static final Tier TIER = new Tier("cold", 255);
     private static final long DAY = Duration.ofDays(1).toSeconds();
     private static final int WRITES_PER_CHANGE_MAX = 2;
+    private static final int REQUESTS_PER_CHANGE_MAX = 10;
 
     private final SplittableRandom random;
     private final Policy policy;
@@ -86,7 +87,7 @@ final class Year {
                 history { keep = %s, lock = %s }
                 deleted.keep = %s
                 """.formatted(any("0", "15 seconds", "10 minutes", "6 hours"), any("", "\"*.tmp\""), any("never", "0", "20 days"),
-                any("0", "8 days", "30 days"), any("none", "compliance"), any("0", "3 days"))));
+                any("0", "8 days", "30 days"), any(seed % 4 == 0 ? "compliance" : "none", "compliance"), any("0", "3 days"))));
         volume.states.put(TIER, new ModelState(volume, turns));
         volume.written = ino -> uncopied.computeIfAbsent(ino, _ -> new TreeMap<>()).put(volume.file(ino).version(), seconds());
         volume.whileRead = ino -> {
@@ -140,6 +141,8 @@ final class Year {
         }
         assertThat(restorable).containsAll(Programs.LASTING);
         assertThat((long) requests.get("put")).as("uploads").isLessThan(WRITES_PER_CHANGE_MAX * volume.changes);
+        assertThat(requests.values().stream().mapToLong(Long::valueOf).sum()).as("requests")
+                .isLessThan(REQUESTS_PER_CHANGE_MAX * volume.changes);
         assertThat(volume.file(volume.find("backup/daily.0/old")).hasOffline()).as("a file that is only linked is released")
                 .isEqualTo(policy.release().after() != null);
         return "%d steps, %d changes, requests %s, findings %s".formatted(steps, volume.changes, requests, findings);
