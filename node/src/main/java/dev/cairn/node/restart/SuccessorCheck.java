@@ -56,7 +56,7 @@ public record SuccessorCheck(StateDirectory state) {
             TrustedPath.requireCommand(config.fence().get());
         }
         requireHeap(Math.max(handover.heapBytesMin(), config.cacheBytes() > running.cacheBytes() ? 2 * config.cacheBytes() : 0));
-        requireBindable(config.http(), node.http());
+        requireBindable(config.http(), running.http(), node.http());
         QuorumNode.startMounts(ConfigFactory.empty()).terminate();
         var hanging = HangingDisks.of(node.pid(), HANGS_AFTER);
         if (hanging.isPresent()) {
@@ -93,11 +93,23 @@ public record SuccessorCheck(StateDirectory state) {
         }
     }
 
-    private static void requireBindable(NodeConfig.Http http, String present) throws IOException {
+    /// Where the node's own listener is in the way, only the address can be tried.
+    ///
+    /// @param present host and port at which the node answers
+    static void requireBindable(NodeConfig.Http http, NodeConfig.Http running, String present) throws IOException {
         try {
-            new ServerSocket(present.endsWith(":" + http.port()) ? 0 : http.port(), 1, InetAddress.getByName(http.address())).close();
+            var address = InetAddress.getByName(http.address());
+            boolean isOwn = present.endsWith(":" + http.port()) && overlaps(address, running.address(), present);
+            new ServerSocket(isOwn ? 0 : http.port(), 1, address).close();
         } catch (IOException e) {
             throw new IOException("cannot listen on %s:%d for HTTP: %s".formatted(http.address(), http.port(), e.getMessage()), e);
         }
+    }
+
+    private static boolean overlaps(InetAddress wanted, String configured, String present) throws IOException {
+        var bound = InetAddress.getByName(present.substring(0, present.lastIndexOf(':')));
+        // A node that listens on all addresses announces the loopback address.
+        return wanted.isAnyLocalAddress() || wanted.equals(bound)
+                || (bound.isLoopbackAddress() && InetAddress.getByName(configured).isAnyLocalAddress());
     }
 }
