@@ -29,12 +29,14 @@ import java.util.stream.IntStream;
 /// One history of a whole cluster: three machines with two disks each, or an only machine with three, and spare machines. Programs work
 /// throughout. First one machine at a time fails, in some histories a disk rots while another is removed, and then an [Operator] errs.
 /// docs/design/simulation.md says what is real, and what is checked.
-final class ClusterHistory extends World {
+class ClusterHistory extends World {
     private static final int DRILLS = 6;
     private static final long SETTLES_WITHIN_NANOS = 120 * SECOND;
 
     final Ledger ledger = new Ledger();
     final List<Machine> machines = IntStream.range(0, ADDRESSES).mapToObj(nr -> new Machine(this, nr)).toList();
+    /// Programs change nothing that needs a disk.
+    boolean onlyEmptyFiles;
     private final Commands commands = new Commands(this);
     private final Operator operator = new Operator(this, commands);
     private final boolean onlyMachine;
@@ -171,6 +173,19 @@ final class ClusterHistory extends World {
         var running = machines.stream().filter(Machine::isUp).toList();
         within(oneIn(4) ? 0 : 12 * SECOND, () -> running.stream().allMatch(machine -> machine.program.fsyncs > 0));
         time.sleep(upTo(4 * SECOND));
+    }
+
+    /// The old machines start after all their disks have been recovered in a spare one.
+    void startMachinesWithoutDisks() {
+        onlyEmptyFiles = true;
+        found();
+        commands.down(original.running());
+        ownedDisks().forEach(machines.getLast()::plugIn);
+        commands.recover(machines.getLast(), ownedDisks(), false);
+        machines.forEach(commands::up);
+        time.sleep(6 * SECOND);
+        commands.down(original.running());
+        checkTheEnd(machines.getLast().directory.quorum);
     }
 
     private void found() {

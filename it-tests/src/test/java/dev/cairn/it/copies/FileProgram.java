@@ -68,7 +68,7 @@ final class FileProgram {
             var directory = "d" + (world.oneIn(6) ? world.random.nextInt(World.ADDRESSES) : mount.node().nr) + "/";
             var path = directory + "f" + world.random.nextInt(2);
             try {
-                switch (world.random.nextInt(10)) {
+                switch (world.onlyEmptyFiles ? 0 : world.random.nextInt(10)) {
                     case 0, 1 -> write(directory + ARCHIVED + ledger.newStamp());
                     case 2 -> read(path);
                     case 3 -> delete(path);
@@ -169,6 +169,9 @@ final class FileProgram {
                 changed(path, List.of());
             }
         });
+        if (world.onlyEmptyFiles) {
+            return;
+        }
         var plan = new DataPlan();
         int wantedCell = world.random.nextInt(FILE_CELLS_MAX);
         long bytes = (1L + world.random.nextInt(8)) * CELL_BYTES;

@@ -25,6 +25,16 @@ class WholeClusterTest {
     }
 
     @Test
+    void machines_whose_disks_were_recovered_elsewhere_promise_nothing() {
+        new Seeds((seed, omission, log) -> new ClusterHistory(seed, omission, log) {
+            @Override
+            void happen() {
+                startMachinesWithoutDisks();
+            }
+        }).assertSound(2, 3);
+    }
+
+    @Test
     void a_seed_repeats_its_history() {
         seeds.assertRepeatable(2);
     }

@@ -44,6 +44,7 @@ public final class MemoryServer implements ServerAccess {
     private static Behavior<ServerProtocol.FromMount> behavior(ServerState state) {
         return Behaviors.setup(context -> {
             var core = new ServerCore(state, ServerSettings.DEFAULT);
+            core.expectNoDiskReports();
             var mounts = new HashMap<Long, ActorRef<ServerProtocol.ToMount>>();
             core.startTerm(state.geometry(), 0, System.nanoTime());
             context.getSystem().receptionist()

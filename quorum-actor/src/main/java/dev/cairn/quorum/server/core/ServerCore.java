@@ -148,7 +148,7 @@ public final class ServerCore {
             draft.refuse(request, Refused.Kind.WRONG_PROTOCOL, "protocol %d, the server speaks %d".formatted(request.getProtocol(), PROTOCOL));
         else if (request.getFsid() != state.geometry().getFsid())
             draft.refuse(request, Refused.Kind.WRONG_VOLUME, "volume %016x, this is %016x".formatted(request.getFsid(), state.geometry().getFsid()));
-        else if (!isOfExpelledMount(request))
+        else if (!isOfExpelledMount(request) && !awaitsADisk(request))
             serve(request, nowNanos);
         cuts.advance(draft, nowNanos);
         horizon.answer(draft, lockTable.allKnown());
@@ -176,6 +176,16 @@ public final class ServerCore {
     /// The server has waited so long for its journal, which is no mount's fault.
     public void waitedForJournal(Duration time) {
         cuts.extendPause(time);
+    }
+
+    /// For a server whose process has opened the disks itself, so that no node reports them.
+    public void expectNoDiskReports() {
+        chunks.devices.expectNoReports();
+    }
+
+    /// The disks may have been recovered elsewhere, and none of them would show this change to the rule of histories. The mount asks again.
+    private boolean awaitsADisk(ServerRequest request) {
+        return request.getCommitLog().hasRun() && chunks.devices.lacksAllDisks(request.getRid());
     }
 
     /// A farewell is always heard, because it spares the others a fence.

@@ -9,18 +9,19 @@ import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.ProcessEnded;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.history.HistoryRule;
+import dev.cairn.quorum.history.JournalPoints;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.decision.Incarnations;
 import dev.cairn.quorum.server.decision.NodeTable;
 import dev.cairn.quorum.server.decision.ServerSettings;
-import dev.cairn.quorum.history.HistoryRule;
-import dev.cairn.quorum.history.JournalPoints;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
@@ -70,8 +71,11 @@ public final class DeviceDesk {
     private final Map<Integer, Watch> watches = new HashMap<>();
     /// By rid of a mount that is given up.
     private final Map<Long, Fence> fences = new HashMap<>();
+    /// The rids with which the term has begun.
+    private final Set<Long> formerMounts;
     private long gateVersion;
     private long ticks;
+    private boolean hasHeardADisk;
     /// Begins at 1, for the last commits of the former term.
     private long writes = 1;
 
@@ -83,6 +87,7 @@ public final class DeviceDesk {
         tick = settings.tick();
         faults = new DeviceFaults(state, tick);
         this.nodes = nodes;
+        formerMounts = Set.copyOf(state.mounts().keySet());
     }
 
     private Watch watch(VolumeDevice device) {
@@ -91,6 +96,17 @@ public final class DeviceDesk {
 
     private List<VolumeDevice> ownedAndIn() {
         return maps.map().devices().stream().filter(device -> ChunkMap.isOwned(device) && !device.getOut()).toList();
+    }
+
+    /// Whether no disk has been reported in this term, although disks keep the journal. A mount that has lived through a failover
+    /// need not wait for the first report.
+    public boolean lacksAllDisks(long rid) {
+        return !hasHeardADisk && maps.map().devices().stream().anyMatch(VolumeDevice::getJournalReady)
+                && (!formerMounts.contains(rid) || ownedAndIn().isEmpty());
+    }
+
+    public void expectNoReports() {
+        hasHeardADisk = true;
     }
 
     /// A commit, a merge or a copy job relies on something that it has written.
@@ -220,6 +236,7 @@ public final class DeviceDesk {
     private void follow(DecisionDraft draft, VolumeDevice device, DevicesHeard.Device heard) {
         var reported = heard.getDevice();
         var watch = watch(device);
+        hasHeardADisk = true;
         nodes.heardDisk(device.getNr(), reported.getNodeId());
         watch.busy = heard.getBusy();
         if (reported.getOpening() != device.getOpening()) {
