@@ -35,6 +35,11 @@ class WholeClusterTest {
     }
 
     @Test
+    void a_new_address_takes_a_later_term_from_the_disks() {
+        seeds.assertSound(999, 999);
+    }
+
+    @Test
     void a_seed_repeats_its_history() {
         seeds.assertRepeatable(2);
     }

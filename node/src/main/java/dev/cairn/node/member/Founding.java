@@ -210,7 +210,7 @@ public record Founding(StateDirectory state) {
             var _ = disks.addThoseOf(file, LocalDevice.Mode.READ_WRITE);
             // A backup that is only seconds old passes the rule, and the new slot has no mark that would show it.
             var newest = new RecoveryChoice(disks.evidence(label.fsid()).stream().filter(disk -> disk.replica()
-                    .filter(replica -> replica.state().term() == heard.state().term()).isPresent()).toList(), Optional.of(heard), Set.of())
+                    .filter(replica -> replica.state().term() >= heard.state().term()).isPresent()).toList(), Optional.of(heard), Set.of())
                     .chosen().state();
             // A history that has never run keeps the name that its recovery has printed.
             boolean hasRun = file.read().getDisksList().stream().anyMatch(Member.Disk::getAdded);
