@@ -55,6 +55,7 @@ public final class Batches {
     private final TierState state;
     private final InstantSource clock;
     private final RandomGenerator random;
+    private final RemovedNamesIndex removedNames;
     private volatile Quiet quiet;
     /// These batches are taken even if they were put off.
     private volatile Set<Long> dueNow = Set.of();
@@ -71,6 +72,7 @@ public final class Batches {
         state = volume.state(tier.name());
         this.clock = clock;
         this.random = random;
+        removedNames = new RemovedNamesIndex(volume);
         state.create(PLACE);
     }
 
@@ -246,19 +248,21 @@ public final class Batches {
         return found;
     }
 
-    /// The removed names that the catalogue may still have: the next [#ROWS] of the feed, the held ones, and those in batches. Rows move in
-    /// that order, so none is missed.
-    public List<BatchLine> removedNames() throws IOException {
-        var rows = new ArrayList<Row>();
-        var question = Changes.removedNamesOnly(FeedCut.question(read(state, 0)), volume.commit());
-        for (boolean more = true; more && rows.size() < ROWS; ) {
-            var reply = volume.changes(question);
-            reply.getRowsList().stream().filter(row -> row.getOldDir() != 0 && !FeedCut.isOwn(row)).forEach(rows::add);
-            question = question.toBuilder().setAt(reply.getMore()).build();
-            more = reply.hasMore();
-        }
-        rows.addAll(held(state));
-        return Stream.concat(rows.stream().map(Batches::changed), linesWith("old_dir").stream()).toList();
+    /// The removed names that no cut has taken yet.
+    public RemovedNamesIndex.Search removedNamesInFeed() throws IOException {
+        return removedNames.search(Changes.removedNamesOnly(FeedCut.question(read(state, 0)), volume.commit()));
+    }
+
+    /// The removed names that are held or in batches. Rows move in that order, so none is missed.
+    public List<BatchLine> removedNamesTaken() throws IOException {
+        return Stream.concat(held(state).stream().map(Batches::changed), linesWith("old_dir").stream()).toList();
+    }
+
+    /// The removed names that wait for a file to become quiet: the held ones, and the next page of the feed.
+    public List<Row> removedNamesWaiting() throws IOException {
+        if (quiet != null) return List.of();
+        var page = volume.changes(Changes.removedNamesOnly(FeedCut.question(read(state, 0)), volume.commit())).getRowsList();
+        return Stream.concat(held(state).stream(), page.stream().filter(row -> row.getOldDir() != 0 && !FeedCut.isOwn(row))).toList();
     }
 
     private static List<Row> held(TierState state) throws IOException {
@@ -495,13 +499,13 @@ public final class Batches {
             if (from.getCaughtUpSec() == 0) from.setCaughtUpSec(stored.getCopying().isEmpty() ? state.createdSeconds(TierDirectory.POLICY) : now);
             if (!from.getWaiting() && idleSeconds <= now) from.setCaughtUpSec(Math.max(from.getCaughtUpSec(), idleSeconds));
             var held = held(state);
-            var cut = new FeedCut(volume, from.build(), policy, hurry, now);
+            var cut = new FeedCut(volume, tier, from.build(), policy, hurry, now);
             var next = cut.take(held);
             boolean idle = cut.rows.isEmpty() && !next.getWaiting();
             if (idle) idleSeconds = now;
             var lines = new ArrayList<>(cut.rows.stream().map(Batches::changed).toList());
             if (!lines.isEmpty()) {
-                lines.set(0, lines.getFirst().toBuilder().setDueSec(cut.dueSeconds(tier)).build());
+                lines.set(0, lines.getFirst().toBuilder().setDueSec(cut.dueSeconds()).build());
                 next = next.toBuilder().setNextBatch(create(next, lines) + 1).build();
             }
             boolean holdsOthers = !held.equals(List.copyOf(cut.held));

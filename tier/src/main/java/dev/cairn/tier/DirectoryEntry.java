@@ -1,7 +1,9 @@
 package dev.cairn.tier;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.proto.CatalogueName;
 import dev.cairn.proto.ListChangesReply.Row;
+import dev.cairn.tier.store.Catalogue;
 import java.io.IOException;
 import org.jspecify.annotations.NullMarked;
 
@@ -21,6 +23,10 @@ public record DirectoryEntry(long dir, ByteString name) {
     /// The name that a deletion or a rename has removed.
     public static DirectoryEntry removedBy(Row row) {
         return of(row.getOldDir(), row.getOldPath());
+    }
+
+    public CatalogueName catalogued() {
+        return CatalogueName.newBuilder().setDir(dir).setName(Catalogue.text(name)).build();
     }
 
     /// The inode that has this name now; 0 if there is none.

@@ -27,19 +27,21 @@ public final class FeedCut {
 
     /// The changes that are due.
     final List<Row> rows = new ArrayList<>();
-    /// The ends of files whose successors are not quiet yet. A batch would copy the successor, and so every save of an editor.
+    /// The ends of files whose successors are neither quiet nor copied. A batch would copy the successor, and so every save of an editor.
     final Set<Row> held = new LinkedHashSet<>();
     /// The version of the volume in which the cut began.
     long manifest;
     private final Volume volume;
+    private final Tier tier;
     private final SharedOut from;
     private final long nowSeconds;
     private final long quietSeconds;
     private final Policy.Copying policy;
 
     /// @param hurry take young changes too
-    FeedCut(Volume volume, SharedOut from, Policy.Copying policy, boolean hurry, long nowSeconds) {
+    FeedCut(Volume volume, Tier tier, SharedOut from, Policy.Copying policy, boolean hurry, long nowSeconds) {
         this.volume = volume;
+        this.tier = tier;
         this.from = from;
         this.policy = policy;
         this.nowSeconds = nowSeconds;
@@ -143,7 +145,7 @@ public final class FeedCut {
         try {
             long holder = link.holder(volume);
             var file = holder == 0 ? null : volume.file(holder);
-            return file != null && file.regular() && isYoung(file);
+            return file != null && file.regular() && isYoung(file) && tier.copy(file) == null;
         } catch (IOException reportedByTheBatch) {
             return false;
         }
@@ -164,7 +166,7 @@ public final class FeedCut {
     }
 
     /// Since when the oldest of the [#rows] is due.
-    long dueSeconds(Tier tier) {
+    long dueSeconds() {
         long changed = rows.stream().filter(row -> row.getOldDir() == 0).map(row -> readable(row.getIno())).filter(Objects::nonNull)
                 .filter(file -> !isUnchanged(file, tier, from)).mapToLong(TierFile::changedSeconds).findFirst().orElse(nowSeconds);
         long due = Math.max(changed, from.getCaughtUpSec()) + policy.after().toSeconds();

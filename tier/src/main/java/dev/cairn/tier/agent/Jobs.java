@@ -118,7 +118,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                     Terms.publish(context, policy.get(), false);
                     yield countDamage();
                 }
-                case VERIFY -> verify();
+                case VERIFY -> (!once || single.mayVerify(policy.get().verify().every())) && verify();
                 case HISTORY -> {
                     keep.refresh();
                     history.runIfDue(once);
@@ -132,7 +132,8 @@ public final class Jobs implements Core.Worker<Event, Effect> {
             return more ? Outcome.MORE : Outcome.IDLE;
         } catch (IOException e) {
             status.fails(task, e);
-            if (once || !context.state().exists(TierDirectory.POLICY)) {
+            // The exit code of a single run is about copying and releasing. Health shows a verification that keeps failing.
+            if ((once && task != Task.VERIFYING) || !context.state().exists(TierDirectory.POLICY)) {
                 throw e;
             }
             return Outcome.FAILED;
@@ -143,6 +144,9 @@ public final class Jobs implements Core.Worker<Event, Effect> {
         var wanted = policy.get().copy();
         try (var batch = context.batches().next(wanted, hurry)) {
             if (batch == null) {
+                if (!wanted.after().isZero()) {
+                    copier.markReplaced();
+                }
                 if (context.batches().isEmpty()) {
                     status.works(Task.UPLOADING);
                 }

@@ -12,7 +12,7 @@ import java.util.Map;
 /// Decides which of an agent's jobs runs when, and whether writers on a full data device should wait for the agent.
 ///
 /// Each job repeats at its own interval, and at once while it has more to do. An agent that runs once goes through upkeep, copying,
-/// releasing and the history in that order, and then finishes.
+/// releasing, the history and verification in that order, and then finishes.
 public final class Schedule implements Core<Schedule.Event, Schedule.Effect> {
     public enum Job { UPKEEP, COPY, RELEASE, DAMAGE, VERIFY, HISTORY }
 
@@ -101,6 +101,8 @@ public final class Schedule implements Core<Schedule.Event, Schedule.Effect> {
         } else if (!once) {
             dueNanos.putIfAbsent(job, nowNanos + interval(job));
         } else if (job == Job.HISTORY) {
+            dueNanos.put(Job.VERIFY, nowNanos);
+        } else if (job == Job.VERIFY) {
             pending.add(new Finish());
         } else if (running.isEmpty()) {
             dueNanos.clear();

@@ -3,13 +3,17 @@ package dev.cairn.tier.agent;
 import dev.cairn.tier.Batches;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.TierContext;
+import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
+import java.time.Duration;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// What an agent that runs once owes to its exit code: it tries again what was put off, waits for other agents, and names what is left.
 final class SingleRun {
     private static final Logger LOG = LoggerFactory.getLogger(SingleRun.class);
+    /// A nightly timer must find the previous run ended. The next run resumes the verification.
+    private static final Duration VERIFY_UNTIL = Duration.ofHours(12);
 
     private final TierContext context;
     private final long beganSeconds;
@@ -29,6 +33,18 @@ final class SingleRun {
             LOG.info("waiting for {} batches that other agents work on", held.size());
         }
         return !held.isEmpty();
+    }
+
+    /// A new tier is first verified after one interval, so that its first runs only copy.
+    ///
+    /// @param every null if the policy wants no verification
+    boolean mayVerify(Duration every) throws IOException {
+        if (every == null || context.nowSeconds() - beganSeconds >= VERIFY_UNTIL.toSeconds()) {
+            return false;
+        }
+        long verified = Verifier.last(context.volume(), context.tier()).getFinishedSec();
+        return Math.abs(beganSeconds - (verified != 0 ? verified : context.state().createdSeconds(Batches.PLACE))) >= every.toSeconds()
+                && (verified < beganSeconds || verified > context.nowSeconds());
     }
 
     /// @param releaseRefusal null if every file that was due has been released

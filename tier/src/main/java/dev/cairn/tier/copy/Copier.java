@@ -3,6 +3,7 @@ package dev.cairn.tier.copy;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.CatalogueInode;
+import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.AgentStatus.Task;
 import dev.cairn.tier.Batches;
@@ -22,6 +23,7 @@ import dev.cairn.tier.reclaim.Collector;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.reclaim.Repacking;
 import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.RecentMap;
 import dev.cairn.tier.store.StoreException;
@@ -63,6 +65,9 @@ public final class Copier {
     private final ObjectStore store;
     private final Catalogue catalogue;
     private final BucketUsers users;
+    private final SuccessorTrees trees;
+    /// The waiting rows that [#markReplaced] has dealt with.
+    private final Set<Row> marked = ConcurrentHashMap.newKeySet();
     /// The inode and version of each large file that is being sent. A file that changes is in several batches.
     private final Set<List<Long>> sending = ConcurrentHashMap.newKeySet();
     private final Set<Long> cataloguedDirectories = Collections.synchronizedSet(Collections.newSetFromMap(new RecentMap<>(100_000)));
@@ -75,6 +80,7 @@ public final class Copier {
         store = context.store();
         catalogue = context.catalogue();
         users = new BucketUsers(store, volume.id());
+        trees = new SuccessorTrees(context);
     }
 
     /// Throws when the store as a whole does not work. The batch stays then.
@@ -89,7 +95,7 @@ public final class Copier {
             }
         }
         new PathChanges(context, wanted).follow(batch);
-        var successors = new Successors(context, batch, wanted);
+        var successors = new Successors(context, batch, wanted, trees, rows -> uploadAhead(rows, wanted, progress));
         successors.addToBatch();
         var retained = new ArrayList<Long>();
         var files = select(batch, wanted, retained);
@@ -117,6 +123,44 @@ public final class Copier {
             } else {
                 catalogue.compactIfMany(Catalogue.SCRATCH);
             }
+        }
+    }
+
+    /// Copies files in a batch of their own, and leaves the rest of that batch's work to whoever takes it next.
+    private void uploadAhead(List<Row> files, Policy.Copying wanted, Runnable progress) throws IOException {
+        try (var batch = context.batches().take(context.batches().add(files.stream().map(Batches::changed).toList()))) {
+            if (batch == null) {
+                // Another copier was faster, and may wait for this one.
+                uploadAhead(files, wanted, progress);
+            } else {
+                for (var upload : plan(select(batch, wanted, new ArrayList<>()).get(Step.COPY))) {
+                    copy(batch, upload, progress);
+                }
+            }
+        }
+    }
+
+    /// Catalogues the young successors of copied files without contents, so that a restore calls those copies older.
+    public void markReplaced() throws IOException {
+        var waiting = context.batches().removedNamesWaiting();
+        marked.retainAll(Set.copyOf(waiting));
+        var fresh = waiting.stream().filter(marked::add).toList();
+        try {
+            long seq = fresh.isEmpty() ? 0 : volume.commit();
+            var lines = new ArrayList<CatalogueInode>();
+            for (var row : fresh) {
+                long successor = DirectoryEntry.removedBy(row).holder(volume);
+                if (successor != 0 && Successors.hadCopy(volume, row)) {
+                    lines.add(volume.describe(successor, seq, tier));
+                }
+            }
+            lines.removeIf(line -> !CatalogueTree.lacksContents(line));
+            if (!lines.isEmpty()) {
+                HistorySweep.added(context, catalogue.write(lines), lines);
+            }
+        } catch (IOException e) {
+            fresh.forEach(marked::remove);
+            throw e;
         }
     }
 

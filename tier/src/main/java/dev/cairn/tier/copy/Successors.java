@@ -13,14 +13,12 @@ import dev.cairn.tier.Policy;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.Volume;
-import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -33,8 +31,8 @@ import org.slf4j.LoggerFactory;
 /// Keeps a path in the catalogue while one inode replaces another there, as when an editor saves or a log rotates.
 ///
 /// A name leaves its inode's line only in an object that also has the successor with a copy. So a batch copies successors, quiet or
-/// not. If that fails, the old inode keeps the name and is looked at again later. A directory succeeds another together with its first
-/// [Batches#ROWS] files.
+/// not. If that fails, the old inode keeps the name and is looked at again later. A directory succeeds another together with all its
+/// files: see [SuccessorTrees].
 @NullMarked
 final class Successors {
     private static final Logger LOG = LoggerFactory.getLogger(Successors.class);
@@ -45,51 +43,40 @@ final class Successors {
     private final Policy.Copying wanted;
     /// The successors' lines from before their upload. A file that is saved often is gone again afterwards.
     private final Map<Long, CatalogueInode> early = new HashMap<>();
-    private final Map<Long, List<Row>> removed = new HashMap<>();
-    /// The names that other files keep already.
-    private final List<Row> kept = new ArrayList<>();
+    private final SuccessorTrees trees;
+    private final SuccessorTrees.Uploader uploader;
     /// By successor, the files below it.
     private final Map<Long, List<Row>> below = new HashMap<>();
-    private long beganSeq;
+    private final long beganSeq;
+    private PendingRemovals removed;
 
-    Successors(TierContext context, Batch batch, Policy.Copying wanted) {
+    Successors(TierContext context, Batch batch, Policy.Copying wanted, SuccessorTrees trees, SuccessorTrees.Uploader uploader)
+            throws IOException {
         this.context = context;
         this.batch = batch;
         this.wanted = wanted;
+        this.trees = trees;
+        this.uploader = uploader;
         volume = context.volume();
-    }
-
-    /// A line shows its inode as it is now, so the names that later changes have removed count too.
-    private void readRemovedNames() throws IOException {
-        removed.clear();
-        kept.clear();
-        for (var line : context.batches().removedNames()) {
-            removed.computeIfAbsent(line.getChange().getIno(), _ -> new ArrayList<>()).add(line.getChange());
-            if (line.getReplaced()) {
-                kept.add(line.getChange());
-            }
-        }
+        beganSeq = volume.commit();
+        removed = new PendingRemovals(context);
     }
 
     /// Adds the successors of the batch's inodes to the batch, and then their successors.
     void addToBatch() throws IOException {
-        beganSeq = volume.commit();
-        readRemovedNames();
         // The feed has no removed name for a file that was replaced long ago, and is tried again now.
-        batch.lines.stream().filter(line -> line.getBusyVersion() != 0).map(BatchLine::getChange).forEach(row -> removed.putIfAbsent(
-                row.getIno(), List.of(row.toBuilder().setOldDir(row.getDir()).setOldPath(row.getPath()).build())));
-        var byName = new HashMap<DirectoryEntry, Row>();
-        removed.values().forEach(rows -> rows.forEach(row -> byName.put(DirectoryEntry.removedBy(row), row)));
+        batch.lines.stream().filter(line -> line.getBusyVersion() != 0).map(BatchLine::getChange)
+                .forEach(row -> removed.add(row.toBuilder().setOldDir(row.getDir()).setOldPath(row.getPath()).build()));
         var visited = new HashSet<Long>();
         var predecessors = List.copyOf(batch.changes.keySet());
         while (!predecessors.isEmpty()) {
+            removed.load(predecessors, predecessors.stream().flatMap(this::names).toList());
             var found = new LinkedHashMap<Long, BatchLine>();
             for (long ino : predecessors) {
                 try {
-                    var rows = removedAtOrAbove(ino, visited);
+                    var rows = removed.atOrAbove(ino, visited);
                     // The inode may be a successor itself.
-                    batch.rows(ino).stream().map(row -> byName.get(DirectoryEntry.of(row.getDir(), row.getPath())))
-                            .filter(Objects::nonNull).forEach(rows::add);
+                    names(ino).map(removed::at).filter(Objects::nonNull).forEach(rows::add);
                     for (var row : rows) {
                         long dueSeconds = batch.line(ino).getDueSec();
                         successors(row).forEach(next ->
@@ -107,25 +94,18 @@ final class Successors {
         }
     }
 
-    /// The removed names of an inode, and of the directories from which it was removed.
-    private List<Row> removedAtOrAbove(long ino, Set<Long> visited) {
-        var rows = new ArrayList<Row>();
-        for (var row : visited.add(ino) ? removed.getOrDefault(ino, List.of()) : List.<Row>of()) {
-            rows.add(row);
-            rows.addAll(removedAtOrAbove(row.getOldDir(), visited));
-        }
-        return rows;
+    private Stream<CatalogueName> names(long ino) {
+        return batch.rows(ino).stream().map(row -> DirectoryEntry.of(row.getDir(), row.getPath()).catalogued());
     }
 
-    /// The inode that has the removed name now, and the first files below it.
+    /// The inode that has the removed name now, and what must come with it.
     private List<Row> successors(Row row) throws IOException {
         long ino = DirectoryEntry.removedBy(row).holder(volume);
         if (ino == 0 || early.containsKey(ino)) {
             return List.of();
         }
         early.put(ino, volume.describe(ino, 0, context.tier()));
-        var files = new ArrayList<Row>();
-        volume.filesBelow(ino, file -> files.add(file) && files.size() < Batches.ROWS);
+        var files = trees.below(ino, row.getSeq(), wanted, uploader);
         below.put(ino, files);
         return Stream.concat(Stream.of(Row.newBuilder().setIno(ino).setDir(row.getOldDir()).setPath(row.getOldPath()).build()),
                 files.stream()).toList();
@@ -135,20 +115,21 @@ final class Successors {
     ///
     /// @param lines by inode
     void keepNames(Map<Long, CatalogueInode> lines) throws IOException {
-        readRemovedNames();
         early.forEach((ino, line) -> {
             var copy = batch.noted.get(ino);
             if (copy != null && lines.containsKey(ino) && lines.get(ino).getMode() == 0) {
                 lines.put(ino, line.toBuilder().setSeq(beganSeq).clearCopy().setOlderCopy(copy.toString()).build());
             }
         });
+        removed = new PendingRemovals(context);
+        removed.load(lines.values());
         keepDirectories(lines);
         var covered = new HashSet<CatalogueName>();
         lines.values().stream().filter(line -> !CatalogueTree.lacksContents(line)).forEach(line -> covered.addAll(line.getNamesList()));
         for (var line : List.copyOf(lines.values())) {
             try {
-                for (var row : new LinkedHashSet<>(removed.getOrDefault(line.getIno(), List.of()))) {
-                    var name = removedName(row);
+                for (var row : removed.of(line.getIno())) {
+                    var name = DirectoryEntry.removedBy(row).catalogued();
                     if (!covered.contains(name) && mustKeep(line, row)) {
                         batch.replaced(row);
                         // A file can have both names. Anything else keeps its previous line.
@@ -164,10 +145,6 @@ final class Successors {
         }
     }
 
-    private static CatalogueName removedName(Row row) {
-        return CatalogueName.newBuilder().setDir(row.getOldDir()).setName(Catalogue.text(DirectoryEntry.removedBy(row).name())).build();
-    }
-
     private static boolean isDirectory(CatalogueInode line) {
         return (line.getMode() & Inode.S_IFMT) == Inode.S_IFDIR;
     }
@@ -175,14 +152,12 @@ final class Successors {
     /// Withholds the lines of replaced directories, of what was removed from them, and of their successors, unless every successor is
     /// complete. They go together, because a directory in a rotation is both predecessor and successor.
     private void keepDirectories(Map<Long, CatalogueInode> lines) throws IOException {
-        var lost = new HashSet<CatalogueName>();
-        removed.values().forEach(rows -> rows.forEach(row -> lost.add(removedName(row))));
         var above = new HashMap<Long, Set<Long>>();
         var successors = new HashSet<Long>();
         var involved = new ArrayList<Long>();
         for (var line : lines.values()) {
             var awaited = new HashSet<>(succeedingDirectories(line.getIno(), above));
-            if (isDirectory(line) && line.getNamesList().stream().anyMatch(lost::contains)) {
+            if (isDirectory(line) && removed.isSuccessor(line)) {
                 awaited.add(line.getIno());
             }
             if (!awaited.isEmpty()) {
@@ -203,7 +178,7 @@ final class Successors {
         if (before != null) {
             return before;
         }
-        for (var row : removed.getOrDefault(ino, List.of())) {
+        for (var row : removed.of(ino)) {
             try {
                 long holder = DirectoryEntry.removedBy(row).holder(volume);
                 if (holder != 0 && holder != ino && isDirectory(volume.describe(holder, 0, context.tier()))) {
@@ -212,7 +187,9 @@ final class Successors {
             } catch (IOException reportedWithTheName) {
                 volume.file(Volume.ROOT);
             }
-            found.addAll(succeedingDirectories(row.getOldDir(), known));
+        }
+        for (long dir : removed.above(ino)) {
+            found.addAll(succeedingDirectories(dir, known));
         }
         return found;
     }
@@ -238,17 +215,17 @@ final class Successors {
                 && !wanted.wants(row.getOldPath().toStringUtf8(), successor.size(), successor.project())) {
             return false;
         }
-        for (var other : kept) {
+        for (var other : removed.kept) {
             if (other.getSeq() > row.getSeq() && DirectoryEntry.removedBy(other).equals(link)
                     && volume.name(other.getIno(), false) != null) {
                 return false;
             }
         }
-        return line.getMode() != 0 || hadCopy(row);
+        return line.getMode() != 0 || hadCopy(volume, row);
     }
 
     /// The volume keeps a deleted inode only if a tier has it.
-    private boolean hadCopy(Row row) throws IOException {
+    static boolean hadCopy(Volume volume, Row row) throws IOException {
         var stillOpen = volume.file(row.getIno());
         return stillOpen != null ? !stillOpen.notes().isEmpty()
                 : volume.deleted(row.getSeq() - 1, 0, deleted -> deleted.getIno() != row.getIno());

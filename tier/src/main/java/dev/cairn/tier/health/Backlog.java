@@ -54,10 +54,11 @@ public final class Backlog {
         long verified = view.read("verified", VerifyPass.newBuilder()).getFinishedSec();
         long unverified = nowSeconds - (verified != 0 ? verified : view.createdSeconds(Batches.PLACE));
         long every = terms.getVerifyEverySec();
+        long grace = Math.max(Math.max(every, limit), VERIFY_GRACE_MIN.toSeconds());
         return TierStanding.newBuilder().setLagSeconds(nowSeconds - Math.min(due, nowSeconds)).setLagLimitSeconds(limit)
                 .setFromTimer(terms.getSingleRunsSecCount() > 0)
                 .setUnprotectedFiles(busy.values().stream().filter(line -> nowSeconds - line.getDueSec() > limit).count())
-                .setVerifiedSec(verified).setVerifyOverdue(every != 0 && unverified > every + Math.max(every, VERIFY_GRACE_MIN.toSeconds()))
+                .setVerifiedSec(verified).setVerifyOverdue(every != 0 && unverified > every + grace)
                 .setHistoryKeepSec(history.getKeepSec()).setHistoryFromSec(history.getFromSec()).setHistoryVersions(history.getVersions())
                 .setHistoryBytes(history.getBytes()).setHistoryLockedUntilSec(history.getLockedUntilSec())
                 .addAllAnnouncements(KeepRules.announcements(view.read(KeepFile.NAME, KeepState.newBuilder()).build(), tier.name()))

@@ -15,7 +15,8 @@ import org.jspecify.annotations.NullMarked;
 public final class Terms {
     private static final String FILE = "terms";
     private static final Duration LAG_LIMIT = Duration.ofHours(1);
-    /// A timer counts as daily until its runs show a longer pause.
+    /// A timer counts as weekly until its runs span a week. Fewer runs may have been trials by hand, or lack a weekend.
+    private static final Duration WEEK = Duration.ofDays(7);
     private static final Duration TIMER_PAUSE_MIN = Duration.ofDays(1);
     /// The recorded runs span more than a week, so they include the pause of a weekend.
     private static final Duration RUNS_APART = Duration.ofHours(12);
@@ -68,10 +69,14 @@ public final class Terms {
         if (terms.getWarnAfterSec() != 0) {
             return terms.getWarnAfterSec();
         }
-        long pause = TIMER_PAUSE_MIN.toSeconds();
+        var runs = terms.getSingleRunsSecList();
+        if (runs.isEmpty()) {
+            return LAG_LIMIT.toSeconds();
+        }
+        long pause = (runs.getLast() - runs.getFirst() < WEEK.toSeconds() ? WEEK : TIMER_PAUSE_MIN).toSeconds();
         for (int i = 1; i < terms.getSingleRunsSecCount(); i++) {
             pause = Math.max(pause, terms.getSingleRunsSec(i) - terms.getSingleRunsSec(i - 1));
         }
-        return terms.getSingleRunsSecCount() == 0 ? LAG_LIMIT.toSeconds() : pause * 3 / 2;
+        return pause * 3 / 2;
     }
 }

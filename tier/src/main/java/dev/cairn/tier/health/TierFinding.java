@@ -37,7 +37,7 @@ public enum TierFinding {
             case BEHIND -> "check that an agent runs and makes progress: 'cairn tier run --once " + tier + " DIR' copies, or says why it "
                     + "cannot. For a rare timer or a slow link, raise copy.warn-after";
             case UNPROTECTED -> "'cairn tier status DIR' names them: let their programs pause or write a dump, or list them in copy.except";
-            case VERIFY_OVERDUE -> "run 'cairn tier verify " + tier + " DIR'; a tier that runs from a timer needs a timer for that too";
+            case VERIFY_OVERDUE -> "run 'cairn tier verify " + tier + " DIR', which verifies or says why it cannot";
             case LOCKS_EXPIRING -> "'cairn tier run --once " + tier + " DIR' renews the locks, or says why it cannot";
         };
     }

@@ -2,22 +2,31 @@ package dev.cairn.tier.history;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.proto.CatalogueInode;
 import dev.cairn.tier.Batches;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.agent.Jobs;
 import dev.cairn.tier.agent.Schedule;
 import dev.cairn.tier.health.Backlog;
 import dev.cairn.tier.health.MountedTier;
 import dev.cairn.tier.health.TierFinding;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /// Single cases on the real change feed, which a [Year] meets too rarely or does not count.
 class BacklogTest {
@@ -35,7 +44,14 @@ class BacklogTest {
         volume.states.computeIfAbsent(TIER, _ -> new ModelState(volume, turns));
         var policy = Policy.parse("bucket.url = \"s3://model\"\n" + settings);
         agent = new Jobs(TierContext.of(volume, TIER, store, () -> now, random), () -> policy, once, _ -> {});
-        run(once ? Schedule.Job.COPY : Schedule.Job.DAMAGE);
+        if (!once) {
+            run(Schedule.Job.DAMAGE);
+            return;
+        }
+        var schedule = new Schedule(1, true, 0);
+        for (var due = schedule.due(0); !due.isEmpty(); due = schedule.due(0)) {
+            agent.perform(due.getFirst(), event -> schedule.on(event, 0));
+        }
     }
 
     private void run(Schedule.Job job) throws IOException {
@@ -67,7 +83,7 @@ class BacklogTest {
             copyAfter(50);
         }
         assertThat(objects("packs/")).isEqualTo(2);
-        assertThat(objects("catalogue/")).isEqualTo(2);
+        assertThat(objects("catalogue/")).as("each copy, and that it has become older").isEqualTo(4);
     }
 
     @Test
@@ -99,12 +115,100 @@ class BacklogTest {
 
     @Test
     void a_nightly_timer_raises_an_alarm_only_when_it_misses_a_run() throws IOException {
-        start("", true);
-        volume.write("file");
+        for (int night = 0; night < 8; night++) {
+            assertThat(night == 0 ? List.of() : findingsAfter(Duration.ofDays(1))).isEmpty();
+            start("", true);
+            volume.write("file");
+        }
         assertThat(findingsAfter(Duration.ofHours(25))).isEmpty();
         assertThat(findingsAfter(Duration.ofHours(12))).containsExactly(TierFinding.BEHIND);
         start("", true);
         assertThat(findingsAfter(Duration.ofDays(9))).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"7", "1 7 7 7 7 7 7 7 7 7 7 7", "1 1 1 1 3"})
+    void a_timer_raises_no_alarm_until_it_stops(String pausesInDays) throws IOException {
+        var pauses = pausesInDays.split(" ", -1);
+        for (int run = 0; run < 12; run++) {
+            start("verify.every = 5 days, history { keep = 30 days, lock = compliance }", true);
+            volume.write("file");
+            assertThat(findingsAfter(Duration.ofDays(Long.parseLong(pauses[run % pauses.length])))).as("after run %d", run).isEmpty();
+        }
+        assertThat(findingsAfter(Duration.ofDays(4))).contains(TierFinding.BEHIND);
+        assertThat(findingsAfter(Duration.ofDays(7))).contains(TierFinding.VERIFY_OVERDUE);
+    }
+
+    @Test
+    void a_replaced_file_is_older_until_its_successor_has_a_copy() throws IOException {
+        start("", false);
+        volume.write("report");
+        copyAfter(60);
+        var first = onlyRestoredFile().getCopy();
+        for (int saves = 0; saves < 3; saves++) {
+            volume.write("tmp");
+            volume.rename("tmp", "report", 0);
+            copyAfter(20);
+            assertThat(onlyRestoredFile().getOlderCopy()).isNotEmpty().isEqualTo(first);
+        }
+        copyAfter(60);
+        assertThat(onlyRestoredFile().getCopy()).isNotEmpty().isNotEqualTo(first);
+    }
+
+    private CatalogueInode onlyRestoredFile() throws IOException {
+        var files = new ArrayList<CatalogueInode>();
+        try (var tree = CatalogueTree.read(store.reader(), Catalogue.SCRATCH, (_, _) -> {})) {
+            tree.list(CatalogueTree.ROOT, (_, line) -> files.add(line));
+        }
+        assertThat(files).hasSize(1);
+        return files.getFirst();
+    }
+
+    @Test
+    @Tag("slow")
+    void a_path_stays_if_its_replacement_is_far_ahead_in_the_feed() throws IOException {
+        start("", false);
+        volume.write("report");
+        volume.link("report", "link");
+        volume.mkdir("d");
+        IntStream.range(0, 3 * Batches.ROWS + 300).forEach(nr -> volume.mkdir("d/" + nr));
+        copyAfter(60);
+        volume.remove("link");
+        volume.commit();
+        IntStream.range(0, 2 * Batches.ROWS + 200).forEach(nr -> volume.remove("d/" + nr));
+        volume.commit();
+        volume.write("tmp");
+        volume.rename("tmp", "report", 0);
+        volume.commit();
+        volume.remove("d");
+        copyWithoutLosing(List.of("report"));
+    }
+
+    @Test
+    @Tag("slow")
+    void a_large_directory_replaces_another_at_once() throws IOException {
+        start("", false);
+        var paths = IntStream.range(0, Batches.ROWS + 300).mapToObj(nr -> "site/sub/" + nr).toList();
+        List.of("site", "site/sub").forEach(volume::mkdir);
+        paths.forEach(volume::write);
+        copyAfter(60);
+        List.of("new-site", "new-site/sub").forEach(volume::mkdir);
+        paths.stream().filter(path -> path.endsWith("0")).forEach(path -> volume.link(path, "new-" + path));
+        paths.stream().filter(path -> !path.endsWith("0")).forEach(path -> volume.write("new-" + path));
+        volume.rename("new-site", "site", Flags.RENAME_EXCHANGE);
+        volume.remove("new-site");
+        copyWithoutLosing(paths);
+        assertThat(store.catalogue.values().stream().mapToInt(CatalogueInode::getNamesCount).sum()).isEqualTo(paths.size() + 2);
+    }
+
+    private void copyWithoutLosing(List<String> paths) throws IOException {
+        store.catalogued = () -> assertThat(paths.stream().map(store.restored()).filter(line -> TierCopy.of(line) == null).count())
+                .as("paths that a restore lacks").isZero();
+        for (int round = 0; round < 4; round++) {
+            copyAfter(600);
+        }
+        assertThat(paths.stream().map(store.restored()).map(CatalogueInode::getIno)).isEqualTo(paths.stream().map(volume::find).toList());
+        assertThat(volume.state(TIER.name()).list(Batches.DIR)).isEmpty();
     }
 
     @Test

@@ -17,12 +17,12 @@ class BusyProgramsTest {
     private static final Long SEED = Long.getLong("cairn.seed");
 
     LongStream seeds() {
-        return SEED != null ? LongStream.of(SEED)
-                : LongStream.rangeClosed(1, Long.getLong("cairn.seeds", System.getProperty("cairn.long") == null ? usualSeeds() : 60));
+        long count = Long.getLong("cairn.seeds", System.getProperty("cairn.long") == null ? 0 : 60);
+        return SEED != null ? LongStream.of(SEED) : count == 0 ? usualSeeds() : LongStream.rangeClosed(1, count);
     }
 
-    int usualSeeds() {
-        return 4;
+    LongStream usualSeeds() {
+        return LongStream.rangeClosed(1, 4);
     }
 
     int days() {

@@ -293,13 +293,19 @@ final class FeedVolume extends ModelVolume {
 
     @Override
     public void filesBelow(long dir, Visitor<Row> visitor) throws IOException {
+        visitBelow(dir, visitor);
+    }
+
+    private boolean visitBelow(long dir, Visitor<Row> visitor) throws IOException {
+        var above = path(dir) + "/";
         for (var name : Listing.first(items, dir, Integer.MAX_VALUE)) {
-            var path = ByteString.copyFromUtf8(path(dir) + "/" + new String(name.bytes(), UTF_8));
-            if (file(name.ino()).regular()) {
-                visitor.visit(Row.newBuilder().setIno(name.ino()).setDir(dir).setPath(path).build());
+            var path = ByteString.copyFromUtf8(above + new String(name.bytes(), UTF_8));
+            var row = Row.newBuilder().setIno(name.ino()).setDir(dir).setPath(path).build();
+            if (!(file(name.ino()).regular() ? visitor.visit(row) : visitBelow(name.ino(), visitor))) {
+                return false;
             }
-            filesBelow(name.ino(), visitor);
         }
+        return true;
     }
 
     @Override

@@ -4,6 +4,7 @@ import dev.cairn.proto.CatalogueInode;
 import dev.cairn.text.Json;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.HistoryPolicy;
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.StoreException;
@@ -22,7 +23,9 @@ import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.BinaryOperator;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.zip.GZIPInputStream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -44,6 +47,8 @@ final class ModelStore implements ObjectStore {
     final PastStates states = new PastStates();
     /// Every request about a key that begins with this is refused.
     String refused = "nothing";
+    /// Runs after each object of the catalogue.
+    Runnable catalogued = () -> {};
     long changes;
     boolean away;
     boolean mayDelete = true;
@@ -56,6 +61,23 @@ final class ModelStore implements ObjectStore {
 
     Catalogue reader() {
         return new Catalogue(this, "1", clock, () -> HistoryPolicy.NONE);
+    }
+
+    /// By path, the line that a restore would use now. It is empty if the path is missing.
+    Function<String, CatalogueInode> restored() {
+        var named = new HashMap<String, CatalogueInode>();
+        for (var line : catalogue.values()) {
+            for (int i = 0; i < line.getNamesCount(); i++) {
+                named.merge(line.getNames(i).getDir() + "/" + line.getNames(i).getName(), line, BinaryOperator.maxBy(CatalogueTree.CLAIMS));
+            }
+        }
+        return path -> {
+            var line = CatalogueInode.newBuilder().setIno(CatalogueTree.ROOT).build();
+            for (var name : path.split("/", -1)) {
+                line = named.getOrDefault(line.getIno() + "/" + name, CatalogueInode.getDefaultInstance());
+            }
+            return line;
+        };
     }
 
     boolean isSound(TierCopy copy) {
@@ -90,6 +112,7 @@ final class ModelStore implements ObjectStore {
                     catalogue.merge(inode.getIno(), inode, (old, now) -> old.getSeq() > now.getSeq() ? old : now);
                 }
             }
+            catalogued.run();
         }
         // The answer may be lost.
         answer(key);

@@ -3,21 +3,18 @@ package dev.cairn.tier.history;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.proto.CatalogueInode;
-import dev.cairn.proto.CatalogueName;
 import dev.cairn.proto.TierStanding;
 import dev.cairn.tier.Batches;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierCopy;
-import dev.cairn.tier.Volume;
 import dev.cairn.tier.agent.Jobs;
 import dev.cairn.tier.agent.Schedule;
 import dev.cairn.tier.health.Backlog;
 import dev.cairn.tier.health.MountedTier;
 import dev.cairn.tier.health.TierFinding;
 import dev.cairn.tier.store.Bucket;
-import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
@@ -27,7 +24,6 @@ import java.time.Instant;
 import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.EnumSet;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -35,7 +31,6 @@ import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.function.BinaryOperator;
 
 /// One seeded year of [Programs], an agent with its real jobs, and a node that watches. Time passes in steps from seconds to days. Agents
 /// stop, the store goes away, a file changes during every read, and clocks jump.
@@ -64,8 +59,6 @@ final class Year {
     private final Backlog node = new Backlog(TIER);
     /// By inode and version, when it was written. Versions leave when the catalogue has them.
     private final Map<Long, TreeMap<Long, Long>> uncopied = new TreeMap<>();
-    /// The lines of the catalogue that have a name.
-    private final Map<CatalogueName, CatalogueInode> named = new HashMap<>();
     private final Set<String> restorable = new TreeSet<>();
     private final Map<String, Integer> requests = new TreeMap<>();
     private final Set<TierFinding> findings = EnumSet.noneOf(TierFinding.class);
@@ -221,11 +214,9 @@ final class Year {
     }
 
     private void judgeRestore() {
-        named.clear();
-        store.catalogue.values().stream().filter(line -> line.getMode() != 0)
-                .forEach(line -> line.getNamesList().forEach(name -> named.merge(name, line, BinaryOperator.maxBy(CatalogueTree.CLAIMS))));
+        var restored = store.restored();
         for (var path : Programs.LASTING) {
-            var line = restored(path);
+            var line = restored.apply(path);
             var copy = TierCopy.of(line);
             if (copy == null) {
                 assertThat(restorable.contains(path)).as("a restore lacks %s, with %s", path, fault).isFalse();
@@ -238,15 +229,6 @@ final class Year {
                 throw new AssertionError("the copy of " + path + " is not that of one moment");
             }
         }
-    }
-
-    private CatalogueInode restored(String path) {
-        var line = CatalogueInode.newBuilder().setIno(Volume.ROOT).build();
-        for (var name : path.split("/", -1)) {
-            line = named.getOrDefault(CatalogueName.newBuilder().setDir(line.getIno()).setName(name).build(),
-                    CatalogueInode.getDefaultInstance());
-        }
-        return line;
     }
 
     private TierStanding standing() throws IOException {
