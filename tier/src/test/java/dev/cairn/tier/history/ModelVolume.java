@@ -438,7 +438,7 @@ class ModelVolume implements Volume {
 
     @Override
     public void filesBelow(long dir, Visitor<ListChangesReply.Row> visitor) throws IOException {
-        throw new UnsupportedOperationException("the model has no directories");
+        // The model has only files, and nothing is below a file.
     }
 
     @Override
