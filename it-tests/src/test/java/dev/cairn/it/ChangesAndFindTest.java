@@ -69,6 +69,9 @@ class ChangesAndFindTest extends OnTwoMounts {
         // From the middle on, and from before what has been forgotten.
         var rest = since(news.getFirst().getString("seq"));
         assertThat(rest).containsSubsequence(news.stream().skip(1).map(ChangesAndFindTest::line).toList());
+        Scratch.refused(cairn(b, "changes", "--forget", "--since", seq), "leave out --since");
+        assertThat(says(b, "changes", "--forget", "--dry-run")).contains("The whole volume forgets");
+        assertThat(since(seq)).contains("deleted dir/below/file", "deleted dir/below");
         says(b, "changes", "--forget");
         assertThat(cairn(b, "changes", "--since", seq).code()).isEqualTo(4);
         assertThat(since(news.getLast().getString("seq"))).isEmpty();
