@@ -105,7 +105,9 @@ class SeveralNodesTest {
             cairn("sync", scratch.dir.resolve("c")).orFail();
             pause("c");
             awaitStatus("a", "fence --slot 2");
-            assertThat(cairn("quorum", "replace", "2,127.0.0.4," + port, a).orFail().out())
+            var replacement = cairn("quorum", "replace", "2,127.0.0.4," + port, a).orFail();
+            assertThat(replacement.err()).contains("about to give slot 2 to 127.0.0.4");
+            assertThat(replacement.out())
                     .contains("2,127.0.0.4," + port, "quorum_slot_nr=2", "counts as off");
             mount("d", data.toString(), "quorum_slot_nr=2,metadev_path=" + meta).join().orFail();
             TestVolume.run(LIMIT, Map.of(), "rm", file("d", "held/file").toString()).orFail();
@@ -201,7 +203,7 @@ class SeveralNodesTest {
             Scratch.await(LIMIT, "what to do about it", () -> Files.exists(said) && Files.readString(said).contains("'cairn fence "));
             var line = Advice.commandsIn(Files.readString(said)).getLast();
             assertThat(TestVolume.typed("cairn status --state " + state("a")).out()).contains(line);
-            TestVolume.typed(line).orFail();
+            assertThat(TestVolume.typed(line).orFail().err()).contains("will count as off");
             mounting.get(LIMIT.toSeconds(), TimeUnit.SECONDS).orFail();
             assertThat(file("c", "held")).isDirectory();
             kill("e");

@@ -149,7 +149,7 @@ upgraded() {
     put short 100
     says 1 'upgrade' cairn scrub schedule --days 7 "$mount"
     says 0 '1222 blocks have no checksum' cairn scrub start --wait "$mount"
-    cairn upgrade "$mount"
+    says 0 'about to raise' cairn upgrade "$mount"
     cairn scrub start --rate 64K "$mount"
     soon says 0 '"offset": [1-9]' cairn scrub status --json "$mount"
     says 0 '^stopped' cairn scrub stop "$mount"

@@ -18,6 +18,7 @@ import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.function.Consumer;
 import org.jspecify.annotations.NullMarked;
 
 /// Raises the format of a volume that no node runs.
@@ -30,7 +31,8 @@ public final class StoppedUpgrade {
     /// Raises the format to the newest, or finishes a conversion that was interrupted.
     ///
     /// @param state of a quorum slot; format 1 and the only slot need its journal
-    public static FormatRaised run(NodeConfig.Volume configured, StateDirectory state) throws IOException {
+    /// @param announce gets the label before the first change
+    public static FormatRaised run(NodeConfig.Volume configured, StateDirectory state, Consumer<DeviceLabel> announce) throws IOException {
         if (configured instanceof NodeConfig.Owned && VolumeFiles.label(configured, state).format() == Formats.NEWEST) {
             return FormatRaised.newBuilder().setFormat(Formats.NEWEST).setFormatBefore(Formats.NEWEST).build();
         }
@@ -41,6 +43,7 @@ public final class StoppedUpgrade {
         try (var devices = StoppedVolume.open(volume)) {
             before = devices.label();
             StoppedVolume.requireSilent(before.slots());
+            announce.accept(before);
             if (before.slots().isShared()) {
                 // Several slots need a majority for any change: their first mount converts the items.
                 if (before.format() == Formats.V1) Format1Conversion.ofSlots(devices, state.journal());

@@ -20,6 +20,11 @@ public record Progress(PrintStream err, String command) {
         err.printf("%s: warning: %s%n", command, what);
     }
 
+    /// Says what a command is about to do, if scripts read its output.
+    public void announce(String plan) {
+        err.printf("%s: %s%n", command, plan);
+    }
+
     /// What it does at the moment, on one line of a terminal that the next call replaces; empty to end that.
     public void now(String what) {
         if (personWatches()) err.printf("\r\033[K%s", what);

@@ -164,7 +164,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         var label = StoppedVolume.label(pair);
         Founding.requireOneSlot(label);
         if (label.format() < Formats.NEWEST) {
-            StoppedUpgrade.run(pair, state);
+            StoppedUpgrade.run(pair, state, before -> up.progress().announce(UpgradeCommand.plan(before.fsidText(), before.format())));
         }
         var founding = new Founding(state);
         founding.convert(pair, listen.get());

@@ -58,8 +58,15 @@ final class FenceCommand extends Cairn.Subcommand {
             throw usage("nodes of several volumes run here: give --volume with one of "
                     + String.join(", ", nodes.stream().map(node -> node.report.getFsid()).toList()));
         }
+        nodes.getFirst().report.getSlotsList().stream().filter(one -> one.getNr() == slot)
+                .forEach(one -> announce("slot %d at %s".formatted(slot, one.getAddress()), nodes.getFirst()));
         nodes.getFirst().client.order("/fence?slot=" + slot, WITHIN, OrderReply.newBuilder());
         print("confirmed that the machine of slot %d is off; nobody waits for it any more", slot);
+    }
+
+    private void announce(String owner, Node node) {
+        progress().announce("unless it still answers, the machine of %s will count as off, and lose its locks on volume %s"
+                .formatted(owner, node.report.getFsid()));
     }
 
     /// An id that no node shows may have been settled together with another one, which only its server knows.
@@ -68,6 +75,7 @@ final class FenceCommand extends Cairn.Subcommand {
         var nodes = oneNodeOfEachVolume();
         var showing = nodes.stream().filter(node -> node.report.getVolumeMountsList().stream()
                 .anyMatch(mount -> mount.getRid() == rid || mount.getInTheWay().contains(hex))).toList();
+        showing.stream().findFirst().ifPresent(node -> announce("mount " + hex, node));
         for (var node : showing.isEmpty() ? nodes : showing) {
             try {
                 node.client.order("/fence?rid=" + hex, WITHIN, OrderReply.newBuilder());

@@ -66,15 +66,24 @@ final class QuorumCommand extends StateCommand.Printing {
         else change();
     }
 
-    private void announceRemoval(int nr, List<SlotReport> slots) {
-        for (var removed : slots.stream().filter(one -> one.getNr() == nr).toList()) {
+    private void announce(SlotChange change, List<SlotReport> slots) {
+        int nr = change.nr();
+        for (var former : slots.stream().filter(one -> one.getNr() == nr).toList()) {
             try {
-                SlotChange.requireMajorityWithout(nr, slots);
+                // The node decides whether an only voter may get another address.
+                if (change instanceof SlotChange.Remove || slots.stream().filter(SlotReport::getVotes).count() > 1) {
+                    SlotChange.requireMajorityWithout(nr, slots);
+                }
             } catch (QuorumException refusal) {
                 throw new CommandFailure(refusal.getMessage(), refusal);
             }
-            print("Removing slot %d at %s, which %s. %d of the remaining %d must run.", nr, removed.getAddress(),
-                    removed.getUp() ? "runs" : "is down", (slots.size() - 1) / 2 + 1, slots.size() - 1);
+            if (change instanceof SlotChange.Replace(var next)) {
+                progress().announce("about to give slot %d to %s; its machine at %s %s".formatted(nr, next.hostAndPort(),
+                        former.getAddress(), former.getUp() ? "runs" : "is down, and will count as off"));
+            } else {
+                print("Removing slot %d at %s, which %s. %d of the remaining %d must run.", nr, former.getAddress(),
+                        former.getUp() ? "runs" : "is down", (slots.size() - 1) / 2 + 1, slots.size() - 1);
+            }
         }
     }
 
@@ -91,7 +100,7 @@ final class QuorumCommand extends StateCommand.Printing {
         SlotsChanged changed;
         try {
             var node = NodeClient.mountedAt(environment(), dir);
-            if (change instanceof SlotChange.Remove && !json) announceRemoval(change.nr(), node.status().report().getSlotsList());
+            if (!(change instanceof SlotChange.Add) && !json) announce(change, node.status().report().getSlotsList());
             changed = node.order("/slots?do=%s&slot=%s".formatted(action, started == null ? slot : started), WITHIN, SlotsChanged.newBuilder()).build();
         } catch (SocketTimeoutException e) {
             throw new CommandFailure("the node has not answered; 'cairn status' shows the slots", e);

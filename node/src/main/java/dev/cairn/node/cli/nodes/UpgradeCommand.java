@@ -57,11 +57,25 @@ final class UpgradeCommand extends StateCommand.Printing {
         }
     }
 
+    private void announce(String fsid, int format) {
+        if (!json && format < Formats.NEWEST) {
+            progress().now("");
+            progress().announce(plan(fsid, format));
+        }
+    }
+
+    static String plan(String fsid, int format) {
+        return "about to raise volume %s from format %d to %d, which cannot be undone".formatted(fsid, format, Formats.NEWEST);
+    }
+
     private FormatRaised running(NodeClient node) throws IOException {
         var status = node.status().report();
         if (status.getVersion().startsWith("0.1.")) {
             throw new CommandFailure("this node runs Cairn %s; restart every node with Cairn %s, one at a time, then repeat this command"
                     .formatted(status.getVersion(), Formats.programVersion()));
+        }
+        if (status.hasFormat()) {
+            announce(status.getFsid(), status.getFormat());
         }
         FormatRaised raised;
         try {
@@ -81,7 +95,7 @@ final class UpgradeCommand extends StateCommand.Printing {
         if (where.isEmpty()) Relocation.settle(state().config(), this);
         var state = stateOption != null || where.isEmpty() ? state() : stateOf(VolumeFiles.label(volume, state()));
         return progress().during(() -> Format1Conversion.progress().orElse("opening the volume"),
-                () -> StoppedUpgrade.run(volume, state));
+                () -> StoppedUpgrade.run(volume, state, label -> announce(label.fsidText(), label.format())));
     }
 
     /// Where `cairn mount` keeps a slot of this volume.
