@@ -83,4 +83,28 @@ class DeviceCommandsTest {
             TestVolume.cairn(RecoveryPage.words("cairn scrub status DIR", dir)).orFail();
         }
     }
+
+    @Test
+    void a_pair_is_replaced_only_by_a_disk_with_room_and_a_dry_run_refuses_a_clone() throws IOException {
+        try (var scratch = new Scratch()) {
+            dir = scratch.folder("mnt");
+            cairn("up", "--state", scratch.dir.resolve("state"), "--meta-size", "32M", "--data-size", "256M", dir).orFail();
+            TestVolume.shell("cd '%s' && echo text >file && fallocate -l 130M large && sync large".formatted(dir)).orFail();
+            var small = scratch.file("small", 128 << 20);
+            var large = scratch.file("large", 512 << 20);
+            long blank = Scratch.checksum(small);
+
+            Scratch.refused(cairn("device", "replace", "0,1", small, dir), "would not fit");
+            assertThat(cairn("device", "replace", "--dry-run", "0,1", large, dir).orFail().out()).contains("data.img", "the rest fits");
+            assertThat(Scratch.checksum(small)).isEqualTo(blank);
+            assertThat(list().getOwnDisks()).isFalse();
+
+            Files.delete(dir.resolve("large"));
+            cairn("device", "replace", "0,1", large, dir).orFail();
+            assertThat(dir.resolve("file")).hasContent("text");
+
+            TestVolume.shell("cp --sparse=always '%s' '%s'".formatted(large, small)).orFail();
+            Scratch.refused(cairn("device", "add", "--dry-run", small, dir), "it is a copy");
+        }
+    }
 }

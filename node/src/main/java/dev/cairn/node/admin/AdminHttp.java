@@ -49,7 +49,7 @@ import org.slf4j.LoggerFactory;
 ///     /copies?do=list[&usage=true], /copies?do=set[&data=N][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
 ///     /copies?do=set&metadata_on=auto|any|NR,..., /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
 ///     /copies?do=cancel&device=NR,..., /copies?do=try-set&..., /copies?do=try-replace&device=NR,...&node=NODE&bytes=BYTES[&force=true],
-///     /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE]
+///     /copies?do=try-add&path=PATH, /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE]
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
 ///
@@ -218,6 +218,10 @@ public final class AdminHttp implements AutoCloseable {
             case "list" -> orders.list(flag(query, "usage"));
             case "remove" -> orders.remove(devices(query), flag(query, "force"), flag(query, "dry_run"));
             case "cancel" -> orders.cancel(devices(query));
+            case "try-add" -> {
+                orders().tryDisk(Path.of(query.getOrDefault("path", "")));
+                yield orders.list(false);
+            }
             case "try-replace" -> orders.tryReplace(devices(query), query.getOrDefault("node", ""), bytes(query, "bytes").orElse(0),
                     flag(query, "force"));
             case "set", "try-set" -> orders.setPolicy(policy -> {
@@ -229,7 +233,7 @@ public final class AdminHttp implements AutoCloseable {
                 Optional.ofNullable(query.get("metadata_on")).ifPresent(where -> CopyOrders.placeMetadata(policy, where));
                 return policy;
             }, flag(query, "force"), action.equals("try-set"));
-            default -> throw new IllegalArgumentException("want do=list, set, remove, cancel, try-set or try-replace");
+            default -> throw new IllegalArgumentException("want do=list, set, remove, cancel, try-add, try-set or try-replace");
         };
     }
 

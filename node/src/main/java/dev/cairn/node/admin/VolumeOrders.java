@@ -96,6 +96,11 @@ sealed class VolumeOrders permits ClusterOrders {
         return member().disks.add(disk);
     }
 
+    void tryDisk(Path disk) throws IOException {
+        if (!disk.isAbsolute()) throw new IllegalArgumentException("want path=, an absolute path");
+        member().disks.tryAdd(disk);
+    }
+
     /// Returns when the volume uses all disks of this node.
     void awaitDisks() throws IOException {
         member().disks.awaitIn();

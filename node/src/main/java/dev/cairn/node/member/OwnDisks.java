@@ -5,6 +5,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DiskSearch;
+import dev.cairn.block.LocalDevice;
 import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
@@ -280,7 +281,7 @@ public final class OwnDisks implements AutoCloseable {
 
     /// Checks, labels and opens one more disk, and returns when the volume uses it. Nothing is written to a disk that is refused.
     public VolumeDevice add(Path path) throws IOException {
-        var returned = DiskSearch.uuid(path).map(MemberFile::bytes).map(keepers::get).filter(keeper -> keeper.trouble().isPresent());
+        var returned = missing(path);
         if (returned.isPresent()) {
             return takeBack(returned.get(), path);
         }
@@ -297,12 +298,8 @@ public final class OwnDisks implements AutoCloseable {
             }
             Member.Disk disk;
             try (var given = GivenDisks.open(List.of(path), label.fsid())) {
-                if (given.known().stream().anyMatch(known -> keepers.containsKey(known) || isIn(devices.get(known)))) {
-                    throw new IOException(path
-                            + ": has the label of a disk that the volume has already, so it is a copy; give another device");
-                }
-                var journal = HistoryRule.of(server.manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN)).journal();
-                var rule = new HistoryRule(journal.toBuilder().setFsid(label.fsid()).build());
+                requireNoClone(given, path, devices);
+                var rule = rule();
                 given.adopt(rule, given.admit(rule, HistoryRule.Consent.NONE).stamps());
                 disk = given.label(label, file).getFirst();
             }
@@ -315,6 +312,31 @@ public final class OwnDisks implements AutoCloseable {
         }
         awaitIn(Set.of(uuid));
         return devices().get(uuid);
+    }
+
+    /// Refuses a disk of this volume that [#add] would refuse. Writes nothing.
+    public void tryAdd(Path path) throws IOException {
+        if (missing(path).isEmpty()) {
+            try (var given = GivenDisks.open(List.of(path), label.fsid(), LocalDevice.Mode.READ_ONLY)) {
+                requireNoClone(given, path, devices());
+                given.admit(rule(), HistoryRule.Consent.NONE);
+            }
+        }
+    }
+
+    private Optional<DiskKeeper> missing(Path path) {
+        return DiskSearch.uuid(path).map(MemberFile::bytes).map(keepers::get).filter(keeper -> keeper.trouble().isPresent());
+    }
+
+    private void requireNoClone(GivenDisks given, Path path, Map<ByteString, VolumeDevice> devices) throws IOException {
+        if (given.known().stream().anyMatch(known -> keepers.containsKey(known) || isIn(devices.get(known)))) {
+            throw new IOException(path + ": has the label of a disk that the volume has already, so it is a copy; give another device");
+        }
+    }
+
+    private HistoryRule rule() {
+        var journal = HistoryRule.of(server.manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN)).journal();
+        return new HistoryRule(journal.toBuilder().setFsid(label.fsid()).build());
     }
 
     /// The operator names the new path of a missing disk.

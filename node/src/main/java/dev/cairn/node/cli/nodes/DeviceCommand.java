@@ -63,11 +63,15 @@ final class DeviceCommand extends Cairn.Group {
         }
 
         /// Refuses a disk that holds something else, and returns its size in bytes. The node checks it again under its lock.
-        long inspect(NodeClient node, Path disk) throws IOException {
+        long inspect(NodeClient node, Path disk, DryRun dryRun) throws IOException {
             var path = environment().absolute(disk);
             var report = node.status().report();
+            var copies = CopiesCommand.order(node, "do=list");
+            if (!copies.getOwnDisks()) {
+                requireGrowablePair(node, disk);
+            }
             // The node holds the lock of its own disks. One that was emptied may be added again.
-            var own = CopiesCommand.order(node, "do=list").getDevicesList().stream()
+            var own = copies.getDevicesList().stream()
                     .filter(device -> device.getNode().isEmpty() || device.getNode().equals(report.getCluster().getNode()))
                     .filter(device -> Disk.areSame(Path.of(device.getPath()), path)).toList();
             if (own.isEmpty()) {
@@ -76,6 +80,10 @@ final class DeviceCommand extends Cairn.Group {
                 }
             } else if (own.stream().anyMatch(device -> device.getWhyOut().isEmpty()) && DiskSearch.uuid(path).isPresent()) {
                 throw new CommandFailure(path + ": is a disk of this node already");
+            }
+            if (dryRun.wanted && copies.getOwnDisks() && DiskSearch.uuid(path).isPresent()) {
+                var _ = CopiesCommand.tryOrder(node, "do=try-add&path=" + URLEncoder.encode(path.toString(), StandardCharsets.UTF_8),
+                        dryRun);
             }
             try (var channel = FileChannel.open(path)) {
                 return channel.size();
@@ -92,7 +100,8 @@ final class DeviceCommand extends Cairn.Group {
             return node.order("/disks?add=" + path, Duration.ofMinutes(2), VolumeDevice.newBuilder()).getNr();
         }
 
-        private int addToPair(NodeClient node, Path disk) throws IOException {
+        /// Returns the state directory of a pair that can take the disk.
+        private StateDirectory requireGrowablePair(NodeClient node, Path disk) throws IOException {
             var state = new StateDirectory(Path.of(node.status().report().getState()));
             // A line in fstab or a service would not start the volume any more.
             if (!state.exists() || state.origin().isPresent() || NodeConfig.load(state.config()).stopWhenUnmounted()) {
@@ -103,6 +112,12 @@ final class DeviceCommand extends Cairn.Group {
             if (NodeConfig.load(state.config()).volume().paths().stream().anyMatch(own -> Disk.areSame(own, path))) {
                 throw new CommandFailure(path + ": is a disk of this node already");
             }
+            return state;
+        }
+
+        private int addToPair(NodeClient node, Path disk) throws IOException {
+            var state = requireGrowablePair(node, disk);
+            var path = environment().absolute(disk);
             return CopiesCommand.order(UpCommand.restartWith(this, state, node.servedMounts().getFirst(), path), "do=list").getDevicesList()
                     .getLast().getNr();
         }
@@ -175,7 +190,7 @@ final class DeviceCommand extends Cairn.Group {
         @Override
         public void run() throws IOException {
             if (dryRun.wanted) {
-                long bytes = inspect(node(), disk);
+                long bytes = inspect(node(), disk, dryRun);
                 say("%s, with %s, gets the volume's label and its part of the copies.".formatted(disk, Bytes.human(bytes)));
                 if (json) {
                     json(ClusterDevice.newBuilder().setPath(environment().absolute(disk).toString()).setSizeBytes(bytes));
@@ -239,7 +254,8 @@ final class DeviceCommand extends Cairn.Group {
         void announce(NodeClient node, List<Integer> numbers, ClusterCopies tried) throws IOException {
             CopiesCommand.order(node, "do=list&usage=true").getDevicesList().stream().filter(device -> numbers.contains(device.getNr()))
                     .forEach(device -> say("Device %d is %s on %s%s. It %s, and has %s in use.".formatted(device.getNr(), device.getPath(),
-                            device.getNode(), device.getDisk().getSerial().isEmpty() ? "" : ", serial " + device.getDisk().getSerial(),
+                            device.getNode().isEmpty() ? "this machine" : device.getNode(),
+                            device.getDisk().getSerial().isEmpty() ? "" : ", serial " + device.getDisk().getSerial(),
                             device.getWhyOut().isEmpty() ? "works" : "is out", Bytes.human(device.getUsedBytes()))));
             say("Without %s, %s; data has %d %s.".formatted(CopiesText.devices(numbers), tried.getShortfallBytes() == 0 ? "the rest fits"
                     : Bytes.human(tried.getShortfallBytes()) + " of copies find no room, and the others take the free space",
@@ -399,7 +415,7 @@ final class DeviceCommand extends Cairn.Group {
         public void run() throws IOException {
             var node = node();
             var numbers = numbers(node, devices);
-            var tried = tryOut(node, numbers, inspect(node, disk));
+            var tried = tryOut(node, numbers, inspect(node, disk, dryRun));
             if (tried.isPresent()) {
                 announce(node, numbers, tried.get());
             }
@@ -419,15 +435,8 @@ final class DeviceCommand extends Cairn.Group {
             remove(node, numbers);
         }
 
-        /// Empty if only the real disk can show whether the copies fit.
+        /// Empty if the node's version needs the real disk to tell whether the copies fit.
         private Optional<ClusterCopies> tryOut(NodeClient node, List<Integer> numbers, long diskBytes) throws IOException {
-            if (!CopiesCommand.order(node, "do=list").getOwnDisks()) {
-                if (dryRun.wanted) {
-                    throw new CommandFailure("a volume with only its first two devices cannot plan a removal; "
-                            + "run 'cairn device add PATH DIR', and then 'cairn device remove --dry-run NR DIR'");
-                }
-                return Optional.empty();
-            }
             var self = URLEncoder.encode(node.status().report().getCluster().getNode(), StandardCharsets.UTF_8);
             return CopiesCommand.tryOrder(node, "do=try-replace&force=%s&device=%s&node=%s&bytes=%d"
                     .formatted(force, CopiesText.argument(numbers), self, diskBytes), dryRun);

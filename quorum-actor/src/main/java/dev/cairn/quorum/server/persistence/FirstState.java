@@ -12,6 +12,7 @@ import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.replication.MapDesk;
+import dev.cairn.quorum.server.replication.PairConversion;
 import dev.cairn.quorum.server.replication.PlacementDesk;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Instant;
@@ -92,15 +93,8 @@ public final class FirstState {
                 .setSinceVersion(state.chunks().version() + 1);
     }
 
-    /// The chunks of a pair begin in the label and have no end, so both ends are cut off.
     private static ServerState own(ServerState state, ChunkMapDelta.Builder change) {
-        for (var space : Role.values()) {
-            long first = space == Role.METADATA ? state.geometry().getMetadataFirst() : state.geometry().getDataFirst();
-            long end = state.pools().end(space);
-            for (var outside : List.of(new Extent(0, first), new Extent(end, ChunkMap.endMax(space) - end))) {
-                change.addChunks(new Chunk(space, outside, List.of(), List.of()).toMessage());
-            }
-        }
+        change.mergeFrom(PairConversion.trimming(state));
         RecordedState.apply(state, ServerEvent.newBuilder().setChunkMapChanged(change.setVersion(state.chunks().version() + 1)));
         return state;
     }

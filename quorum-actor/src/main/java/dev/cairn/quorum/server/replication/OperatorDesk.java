@@ -74,7 +74,8 @@ public final class OperatorDesk {
 
     /// @return the fields of the report that are about this order
     private CopiesReport change(DecisionDraft draft, ManageCopies order) throws Refusal {
-        var map = maps.map();
+        var map = !maps.map().hasOwnedDevices() && order.getDryRun() && order.getAddCount() > 0
+                ? PairConversion.preview(state, order.getAdd(0).getNodeId()) : maps.map();
         if (!map.hasOwnedDevices()) {
             changePair(draft, order);
             return CopiesReport.getDefaultInstance();
@@ -107,7 +108,8 @@ public final class OperatorDesk {
             }
         }
         var spread = new Spread(devices.values(), policy, unixSeconds.getAsLong());
-        long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy() ? shortfallBytes(draft, order, devices, policy, spread) : 0;
+        long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy()
+                ? shortfallBytes(draft, order, map, devices, policy, spread) : 0;
         var change = ChunkMapDelta.newBuilder();
         devices.values().stream().filter(device -> !device.equals(map.device(device.getNr()))).forEach(change::addDevices);
         keepCopies(change, order.getCancelList());
@@ -224,9 +226,8 @@ public final class OperatorDesk {
 
     /// A dead device protects nothing, so it may go even if its copies find no room elsewhere. A whole machine may only be off, and
     /// its removal would drop its copies at once and take all free space.
-    private long shortfallBytes(DecisionDraft draft, ManageCopies order, Map<Integer, VolumeDevice> devices, CopyPolicy policy,
-            Spread spread) throws Refusal {
-        var map = maps.map();
+    private long shortfallBytes(DecisionDraft draft, ManageCopies order, ChunkMap map, Map<Integer, VolumeDevice> devices,
+            CopyPolicy policy, Spread spread) throws Refusal {
         var removed = order.getRemoveList().stream().filter(devices::containsKey).map(devices::get).toList();
         if (!removed.isEmpty() && spread.copies(Role.DATA) == 0) {
             throw new Refusal("no working device would be left; add one first, with 'cairn device add PATH DIR'");

@@ -22,6 +22,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.Verification;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.server.core.ServerCore;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.decision.NodeTable;
 import dev.cairn.quorum.server.decision.ServerSettings;
@@ -66,6 +67,14 @@ public final class PlacedVolume {
         maps.change(draft, ChunkMapDelta.newBuilder().setWhole(true).setNextDeviceNr(2).addDevices(device("a", deviceBytes))
                 .addChunks(new Chunk(Role.METADATA, metadata, List.of(Copy.at(Role.METADATA, 0, 0, MIB)), List.of()).toMessage())
                 .addChunks(new Chunk(Role.DATA, data, List.of(Copy.at(Role.DATA, 0, 0, MIB + metadataBytes)), List.of()).toMessage()));
+    }
+
+    /// The two devices of mkfs.
+    PlacedVolume(long metadataBytes, long dataBytes) {
+        new ServerCore(state, ServerSettings.DEFAULT).startTerm(VolumeGeometry.newBuilder().setFsid(1).setFormat(4).setMetadataCopies(2)
+                .setMetadataFirst(4).setMetadataBlocks(metadataBytes / Role.METADATA.blockBytes())
+                .setDataFirst(64).setDataBlocks(dataBytes / Role.DATA.blockBytes()).build(), 0, 0);
+        draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(RID).setNodeId("mount")));
     }
 
     private long seconds() {
