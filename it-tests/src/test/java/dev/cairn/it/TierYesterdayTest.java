@@ -20,6 +20,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
 import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
@@ -112,6 +113,31 @@ class TierYesterdayTest {
             cairn("tier restore cold . d --at " + first).orFail();
             copy();
             assertThat(sh("ls; cat d/*")).isEqualTo("d\none\n");
+        }
+    }
+
+    @Test
+    void each_listed_version_comes_back_by_its_printed_command() throws Exception {
+        try (var _ = volume(1)) {
+            cairn("tier add cold ../store").orFail();
+            policy("copy.after = 0");
+            var file = mount.resolve("Ann's $5 report");
+            Files.writeString(file, "first in the tier");
+            copy();
+            Files.writeString(file, "in a snapshot");
+            cairn("snapshot create monday").orFail();
+            Files.writeString(file, "second in the tier");
+            copy();
+            Files.delete(file);
+            copy();
+            var contents = new ArrayList<String>();
+            for (var line : OnTwoMounts.cairn(mount, "versions", file.toString()).orFail().out().lines().skip(1).toList()) {
+                var words = sh("printf '%s\\n' " + line.substring(line.indexOf(" cairn "))).lines().skip(1);
+                OnTwoMounts.cairn(mount, words.toArray(String[]::new)).orFail();
+                contents.add(Files.readString(file));
+                Files.delete(file);
+            }
+            assertThat(contents).containsExactlyInAnyOrder("first in the tier", "in a snapshot", "second in the tier");
         }
     }
 
