@@ -68,7 +68,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
         history = new HistorySweep(this.context);
         releaser = new Releaser(context);
         if (once) {
-            Terms.publish(context, policy.get(), true);
+            Terms.publish(context, policy.get(), Terms.Run.SINGLE_BEGUN);
         }
         single = once ? new SingleRun(context) : null;
     }
@@ -95,6 +95,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                     throw new IOException("not all files were copied: " + refusal);
                 }
                 single.requireAllDone(policy.get().copy(), releaser.lastRefusal());
+                Terms.publish(context, policy.get(), Terms.Run.SINGLE_DONE);
                 finished.complete(null);
             }
         }
@@ -115,7 +116,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                 case RELEASE -> release(run.freeBytesMin(), events);
                 case UPKEEP -> upkeep();
                 case DAMAGE -> {
-                    Terms.publish(context, policy.get(), false);
+                    Terms.publish(context, policy.get(), Terms.Run.LASTING);
                     yield countDamage();
                 }
                 case VERIFY -> (!once || single.mayVerify(policy.get().verify().every())) && verify();

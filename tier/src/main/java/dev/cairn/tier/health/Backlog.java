@@ -56,7 +56,7 @@ public final class Backlog {
         long every = terms.getVerifyEverySec();
         long grace = Math.max(Math.max(every, limit), VERIFY_GRACE_MIN.toSeconds());
         return TierStanding.newBuilder().setLagSeconds(nowSeconds - Math.min(due, nowSeconds)).setLagLimitSeconds(limit)
-                .setFromTimer(terms.getSingleRunsSecCount() > 0)
+                .setFromTimer(Terms.isFromTimer(terms))
                 .setUnprotectedFiles(busy.values().stream().filter(line -> nowSeconds - line.getDueSec() > limit).count())
                 .setVerifiedSec(verified).setVerifyOverdue(every != 0 && unverified > every + grace)
                 .setHistoryKeepSec(history.getKeepSec()).setHistoryFromSec(history.getFromSec()).setHistoryVersions(history.getVersions())

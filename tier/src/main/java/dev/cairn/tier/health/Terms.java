@@ -21,25 +21,35 @@ public final class Terms {
     /// The recorded runs span more than a week, so they include the pause of a weekend.
     private static final Duration RUNS_APART = Duration.ofHours(12);
     private static final int RUNS_MAX = 16;
+    /// An agent that runs for a shorter time, perhaps to stage files, has not replaced the timer.
+    private static final Duration TIMER_FORGOTTEN_AFTER = Duration.ofDays(2);
+
+    /// The agent that publishes: one that keeps running, or one with `--once` before or after its work.
+    public enum Run { LASTING, SINGLE_BEGUN, SINGLE_DONE }
 
     private Terms() {}
 
     /// Writes the file only if something has changed.
-    ///
-    /// @param once the agent ends when its work is done
-    public static void publish(TierContext context, Policy policy, boolean once) throws IOException {
+    public static void publish(TierContext context, Policy policy, Run run) throws IOException {
         var before = new MountedTier(context.volume(), context.state()).read(FILE, TierTerms.newBuilder()).build();
         long now = context.nowSeconds();
         var terms = of(policy);
         terms.setLockSinceSec(terms.getLockKeepSec() == before.getLockKeepSec() ? Math.min(now, before.getLockSinceSec()) : now);
-        if (once) {
-            var runs = new ArrayList<>(before.getSingleRunsSecList());
-            runs.removeIf(began -> began > now);
+        var runs = new ArrayList<>(before.getSingleRunsSecList());
+        runs.removeIf(seconds -> seconds > now);
+        boolean expectsAgent = before.getExpectsAgent() || run == Run.LASTING;
+        if (run == Run.LASTING && !runs.isEmpty() && now - runs.getLast() > TIMER_FORGOTTEN_AFTER.toSeconds()) {
+            runs.clear();
+        }
+        // A run that fails must not end an alarm by raising the limit. Only the first run of a new tier counts from its beginning.
+        if (run == Run.SINGLE_DONE || (runs.isEmpty() && !expectsAgent)) {
             if (runs.isEmpty() || now - runs.getLast() >= RUNS_APART.toSeconds()) {
                 runs.add(now);
             }
-            terms.addAllSingleRunsSec(runs.subList(Math.max(0, runs.size() - RUNS_MAX), runs.size()));
+            // One run by hand for a dead agent is no timer.
+            expectsAgent &= runs.size() == 1;
         }
+        terms.setExpectsAgent(expectsAgent).addAllSingleRunsSec(runs.subList(Math.max(0, runs.size() - RUNS_MAX), runs.size()));
         if (!terms.build().equals(before)) {
             context.state().replace(FILE, Json.sparse(terms));
         }
@@ -65,12 +75,16 @@ public final class Terms {
         return terms.build();
     }
 
+    static boolean isFromTimer(TierTerms terms) {
+        return terms.getSingleRunsSecCount() > 0 && !terms.getExpectsAgent();
+    }
+
     static long lagLimitSeconds(TierTerms terms) {
         if (terms.getWarnAfterSec() != 0) {
             return terms.getWarnAfterSec();
         }
         var runs = terms.getSingleRunsSecList();
-        if (runs.isEmpty()) {
+        if (!isFromTimer(terms)) {
             return LAG_LIMIT.toSeconds();
         }
         long pause = (runs.getLast() - runs.getFirst() < WEEK.toSeconds() ? WEEK : TIMER_PAUSE_MIN).toSeconds();

@@ -212,6 +212,34 @@ class BacklogTest {
     }
 
     @Test
+    void one_run_by_hand_does_not_hide_a_dead_agent_but_a_timer_can_replace_it() throws IOException {
+        start("", false);
+        start("", true);
+        volume.write("file");
+        assertThat(findingsAfter(Duration.ofHours(13))).containsExactly(TierFinding.BEHIND);
+        start("", true);
+        volume.write("file");
+        assertThat(findingsAfter(Duration.ofHours(24))).isEmpty();
+        start("", false);
+        start("", true);
+        volume.write("file");
+        assertThat(findingsAfter(Duration.ofHours(24))).as("after an agent that ran for a moment").isEmpty();
+    }
+
+    @Test
+    void only_a_run_that_succeeds_teaches_a_longer_pause() throws IOException {
+        start("", true);
+        volume.write("file");
+        assertThat(findingsAfter(Duration.ofDays(14))).containsExactly(TierFinding.BEHIND);
+        agent = new Jobs(TierContext.of(volume, TIER, store, () -> now, random), () -> Policy.parse("bucket.url = \"s3://model\""), true,
+                _ -> {});
+        assertThat(findingsAfter(Duration.ZERO)).containsExactly(TierFinding.BEHIND);
+        start("", true);
+        volume.write("file");
+        assertThat(findingsAfter(Duration.ofDays(14))).isEmpty();
+    }
+
+    @Test
     void locks_and_verification_run_out_on_an_idle_volume() throws IOException {
         start("verify.every = 30 days, history { keep = 30 days, lock = compliance }", false);
         copyAfter(60);
