@@ -108,8 +108,11 @@ class TierYesterdayTest {
         }
         try (var _ = volume(2)) {
             cairn("tier add cold ../kept").orFail();
+            var look = "find ../kept .cairn -type f -exec cksum {} + | sort";
+            var before = sh(look);
             assertThat(cairn("tier restore cold --at yesterday").err()).contains("has no state of");
             assertThat(cairn("tier restore cold . nothing").err()).contains("no such file");
+            assertThat(sh(look)).as("after refused restores").isEqualTo(before);
             cairn("tier restore cold . d --at " + first).orFail();
             copy();
             assertThat(sh("ls; cat d/*")).isEqualTo("d\none\n");

@@ -15,9 +15,11 @@ import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.HashSet;
 import java.util.List;
 import java.util.LongSummaryStatistics;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.Consumer;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -45,24 +47,30 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
     @Mixin
     DryRun dryRun = new DryRun();
 
+    private final Set<String> warnings = new HashSet<>();
+
     @Override
     public void run() throws IOException {
         var tier = tier();
         var own = Long.toHexString(statVolume(mount(dir)).getFsid());
         long atMillis = parsed(source::atMillis);
         try (var store = Stores.open(tier.policy().bucket());
-             var from = source.open(tier.policy().bucket(), atMillis, warning -> print("warning    %s", warning))) {
+             var from = source.open(tier.policy().bucket(), atMillis, this::warnOnce)) {
             var lost = source.chooseVolume(from.store(), own);
             var what = lost + (source.at == null ? "" : " at " + Instant.ofEpochMilli(atMillis)) + (paths.isEmpty() ? "" : " with only " + paths);
             tier.requireRestorable(what);
             print("plan       restore volume %s to %s", what, tier.root());
-            if (dryRun.stops(this)) {
+            // A wrong time or path must not leave a guest in the bucket. The catalogue is read again below, because a living volume
+            // may delete contents until this one has registered.
+            if (dryRun.wanted || source.at != null || !paths.isEmpty()) {
                 try (var tree = read(from, lost)) {
                     var sizes = new LongSummaryStatistics();
                     walk(tree, inode -> sizes.accept(inode.getSize()));
                     progress().now("");
                     print("           %d names with %s", sizes.getCount(), Bytes.human(sizes.getSum()));
                 }
+            }
+            if (dryRun.stops(this)) {
                 TierSettingsCommand.offer(this, tier, from.store(), lost, atMillis);
                 return;
             }
@@ -135,6 +143,10 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
 
     private void unreadable(IOException why) {
         if (!skipUnreadable) throw new CommandFailure(why.getMessage() + "; bring it back, or add --skip-unreadable to restore the rest", why);
-        print("warning    %s; files may be missing or outdated", why.getMessage());
+        warnOnce(why.getMessage() + "; files may be missing or outdated");
+    }
+
+    private synchronized void warnOnce(String warning) {
+        if (warnings.add(warning)) print("warning    %s", warning);
     }
 }
