@@ -154,6 +154,7 @@ def owner():
 def refusals():
     sh('mkdir -p t/{d/e,m} outside; echo good | tee t/{a,z,d/e/f} >outside/f; head -c 140M /dev/zero >large')
     sh('head -c 2M /dev/zero >limited; chown 5 limited')
+    cairn('project', '-r', '7', 't/d')
     cairn('snapshot', 'create', 'good', mount)
     sh('echo junk | tee t/a >t/z; rm -r large limited t/d; ln -s ../outside t/d')
     cairn('retain', '--until', 'forever', 't/z')
@@ -177,6 +178,7 @@ def refusals():
     sh('rm -r t')
     cairn('snapshot', 'restore', 'good', 't/d/e/f')
     same(sorted(walk(mount)), ['t', 't/d', 't/d/e', 't/d/e/f'])
+    same([cairn('stat', '-s', 'project', path).strip() for path in ('t', 't/d', 't/d/e/f')], ['0', '7', '7'])
 
 
 globals()[story]()

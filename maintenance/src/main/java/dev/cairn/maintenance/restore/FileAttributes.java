@@ -4,12 +4,16 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.calls.Program;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.SetProject;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.file.Files;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
 /// Gives a file the owner, xattrs, ACLs, mode and times of its version in a snapshot, as far as this process may.
@@ -58,6 +62,24 @@ final class FileAttributes {
         }
         live.setTimes(then.atime().toInstant(), then.mtime().toInstant());
         return owner(then, now) == then.uid() && group(then, now) == then.gid();
+    }
+
+    /// Gives a new, empty directory its project if it was the top of one, because quotas and `copy.projects` go by that. Any other
+    /// directory inherits today's project.
+    ///
+    /// @return false if that needs root
+    boolean applyProject(HeldFile savedParent, HeldFile saved, HeldFile made) throws IOException {
+        if (!Stream.of(savedParent, saved, made).allMatch(dir -> Files.isReadable(dir.path()))) {
+            return true;
+        }
+        long project = FileContents.statMore(saved).getProject();
+        if (project == FileContents.statMore(made).getProject() || project == FileContents.statMore(savedParent).getProject()) {
+            return true;
+        }
+        if (uid == 0) {
+            var _ = FileContents.ask(made, AdminRequest.newBuilder().setSetProject(SetProject.newBuilder().setProject(project)).build());
+        }
+        return uid == 0;
     }
 
     /// Lets an owner work in a read-only file or directory, until [#apply] sets its mode.

@@ -29,7 +29,7 @@ final class FileContents {
         return ask(file, AdminRequest.newBuilder().setStatMore(StatMore.getDefaultInstance()).build()).getStatMore();
     }
 
-    private static AdminReply ask(HeldFile file, AdminRequest request) throws IOException {
+    static AdminReply ask(HeldFile file, AdminRequest request) throws IOException {
         var reply = AdminIoctl.call(file.path(), request);
         if (reply.getErrno() != 0) {
             throw new IOException(Libc.reason(reply.getErrno()));

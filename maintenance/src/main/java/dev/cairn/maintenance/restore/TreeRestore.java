@@ -181,6 +181,9 @@ public final class TreeRestore {
         prepareChange(parent.live, parent.path);
         try (var made = applies ? parent.existing().make(name, HeldFile.DIRECTORY, 0) : null) {
             listener.step(Action.CREATE, path, 0);
+            if (made != null && !attributes.applyProject(parent.saved, saved, made)) {
+                listener.lacksRights(path);
+            }
             fill(new Level(saved, made, path), only);
         }
     }

@@ -196,7 +196,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Tre
     @Override
     public void lacksRights(Path path) {
         if (lackingRights++ == 0) {
-            progress().warn(FileNames.text(path) + " was or is somebody else's, so only root can restore all its attributes");
+            progress().warn(FileNames.text(path) + " had or has another owner or project, so only root can restore all its attributes");
         }
     }
 
