@@ -52,6 +52,8 @@ class DefaultPolicyTest {
 
                 TestVolume.shell("kill -STOP " + agent.pid()).orFail();
                 awaitStatus(volume, "the oldest uncopied change has been due for ([2-5][0-9] s|[12] min)");
+                TestVolume.shell("kill -CONT " + agent.pid()).orFail();
+                assertThat(agent.waitFor(Duration.ofSeconds(3))).as("the agent ends when it is continued").isFalse();
 
                 Files.delete(volume.mount.resolve(".cairn/tiers/cold/policy.conf"));
                 awaitStatus(volume, "tier-missing");

@@ -101,8 +101,8 @@ public final class MountedVolume implements Volume {
     public AdminReply ask(long ino, AdminRequest.Builder request) throws IOException {
         while (true) {
             var reply = AdminIoctl.call(fd, root, request.setIno(ino).build());
-            // The mount has begun anew, or a signal has come.
-            if (reply.getErrno() != Errno.EAGAIN.number() && reply.getErrno() != Errno.EINTR.number()) return reply;
+            // The mount has begun anew.
+            if (reply.getErrno() != Errno.EAGAIN.number()) return reply;
         }
     }
 

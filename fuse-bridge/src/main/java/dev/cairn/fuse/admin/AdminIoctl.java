@@ -45,6 +45,8 @@ public final class AdminIoctl {
     public static AdminReply call(int fd, Path path, AdminRequest request) throws IOException {
         var whole = ByteString.EMPTY;
         var reply = exchange(fd, path, request);
+        // Ctrl-Z or SIGSTOP interrupts a request that waits, and the program goes on afterwards.
+        while (reply.getErrno() == Libc.EINTR) reply = exchange(fd, path, request);
         while (reply.hasPart()) {
             whole = whole.concat(reply.getPart().getData());
             if (!reply.getPart().getMore()) return AdminReply.parseFrom(whole);

@@ -24,7 +24,7 @@ public final class FullVolume {
     ///
     /// @param canFree whether anything could be released. Nobody waits for an agent that has nothing
     /// @param copies  the agent copies files before it frees them: writers wait for ten seconds after each call with `canFree`
-    /// @throws IOException when the mount has ended, or a signal came
+    /// @throws IOException when the mount has ended
     public void await(boolean canFree, boolean copies) throws IOException {
         // What has been released is free when it is committed.
         try (var directory = FileChannel.open(dir)) {
