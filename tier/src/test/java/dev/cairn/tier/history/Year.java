@@ -13,6 +13,7 @@ import dev.cairn.tier.agent.Jobs;
 import dev.cairn.tier.agent.Schedule;
 import dev.cairn.tier.health.Backlog;
 import dev.cairn.tier.health.MountedTier;
+import dev.cairn.tier.health.Terms;
 import dev.cairn.tier.health.TierFinding;
 import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.ObjectStore;
@@ -62,6 +63,7 @@ final class Year {
     private final Set<String> restorable = new TreeSet<>();
     private final Map<String, Integer> requests = new TreeMap<>();
     private final Set<TierFinding> findings = EnumSet.noneOf(TierFinding.class);
+    private TierContext context;
     private Jobs agent;
     private ObjectStore reached = store;
     private Fault fault = Fault.NONE;
@@ -159,7 +161,7 @@ final class Year {
 
     private void runAgent() throws IOException {
         if (agent == null || fromTimer) {
-            var context = TierContext.of(volume, TIER, watchedStore(), () -> clock.instant().plusMillis(agentAheadMillis), random.split());
+            context = TierContext.of(volume, TIER, watchedStore(), () -> clock.instant().plusMillis(agentAheadMillis), random.split());
             agent = new Jobs(context, () -> policy, fromTimer, _ -> {});
         }
         ranSeconds = seconds();
@@ -176,6 +178,9 @@ final class Year {
                 tendedSeconds = seconds();
             }
             run(Schedule.Job.VERIFY);
+            if (fromTimer) {
+                Terms.publish(context, policy, Terms.Run.SINGLE_DONE);
+            }
         } catch (IOException e) {
             assertThat(fault).as("the cause of %s", e).isNotEqualTo(Fault.NONE);
         }
