@@ -5,12 +5,15 @@ import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -31,11 +34,16 @@ final class ScrubCommand extends Cairn.Group {
                     () -> new CommandFailure("no node of this user serves " + at + "; 'cairn status' shows what is mounted")));
         }
 
-        void show(ScrubReport report) {
-            if (json) {
-                json(report);
-                return;
-            }
+        /// Returns false if a bad copy cannot be rewritten.
+        boolean show(ScrubReport report) throws IOException {
+            var unhealed = report.getState() == ScrubReport.State.FINISHED ? unhealed(node().status()) : List.<String>of();
+            if (json) json(report);
+            else describe(report, unhealed.isEmpty());
+            unhealed.stream().map(advice()::complete).forEach(progress()::warn);
+            return unhealed.isEmpty();
+        }
+
+        private void describe(ScrubReport report, boolean healed) {
             var done = report.getProgress();
             advise("%s", headline(report));
             if (done.getChecksummedBlocks() > 0) print("%d blocks of an older format got a checksum", done.getChecksummedBlocks());
@@ -44,7 +52,7 @@ final class ScrubCommand extends Cairn.Group {
                         done.getUnverifiedBlocks());
             }
             if (done.getHealedBlocks() > 0) {
-                print("%d blocks had a bad copy, which is rewritten from a good one", done.getHealedBlocks());
+                print("%d blocks had a bad copy%s", done.getHealedBlocks(), healed ? ", which is rewritten from a good one" : "");
             }
             if (done.getAwayBlocks() > 0) {
                 print("%d blocks have a copy on a device that was out; the scrub goes on when it is back", done.getAwayBlocks());
@@ -55,8 +63,22 @@ final class ScrubCommand extends Cairn.Group {
             if (done.getDefragmentedBytes() > 0) print("%s defragmented", Bytes.human(done.getDefragmentedBytes()));
             report.getDamageList().forEach(damage -> print("%s", Scrubber.describe(damage)));
             if (report.getDamageUnlisted() > 0) print("... and %d more, which the node's log names", report.getDamageUnlisted());
-            else if (report.getDamageCount() == 0 && done.getDoneBytes() > 0 && !isIncomplete(report)) print("no damage found");
+            else if (healed && report.getDamageCount() == 0 && done.getDoneBytes() > 0 && !isIncomplete(report)) print("no damage found");
         }
+    }
+
+    /// A bad copy counts as missing until it is rewritten, and a scrub does not read missing copies. So its report alone looks sound.
+    static List<String> unhealed(NodeStatus status) {
+        return status.report().getCluster().getCopies().getDevicesList().stream()
+                .filter(device -> device.getBadBlocks() > 0 && device.getMissingBytes() > 0)
+                .filter(device -> switch (device.getState()) {
+                    case "in" -> status.has(Condition.Name.REPAIR_STALLED);
+                    // A failed rewrite can put the disk out.
+                    case "out" -> status.has(Condition.Name.BAD_BLOCKS);
+                    default -> false;
+                })
+                .map(device -> "device %d has had bad blocks, and the repair of %s there has stalled; 'cairn status' says what to do"
+                        .formatted(device.getNr(), Bytes.human(device.getMissingBytes()))).toList();
     }
 
     private static boolean isIncomplete(ScrubReport report) {
@@ -118,8 +140,8 @@ final class ScrubCommand extends Cairn.Group {
                 report = process.acrossRestart(present -> present.scrub("status"));
             }
             progress().now("");
-            show(report);
-            boolean sound = Scrubber.isComplete(report) && Scrubber.unrepaired(report) == 0;
+            boolean healed = show(report);
+            boolean sound = healed && Scrubber.isComplete(report) && Scrubber.unrepaired(report) == 0;
             failIf(await && !sound);
         }
 
@@ -137,8 +159,8 @@ final class ScrubCommand extends Cairn.Group {
         @Override
         public void run() throws IOException {
             var report = node().scrub("status");
-            show(report);
-            failIf(report.getState() == ScrubReport.State.FAILED || isIncomplete(report) || Scrubber.unrepaired(report) > 0);
+            boolean healed = show(report);
+            failIf(!healed || report.getState() == ScrubReport.State.FAILED || isIncomplete(report) || Scrubber.unrepaired(report) > 0);
         }
     }
 
