@@ -85,7 +85,8 @@ final class ArchiveDesk {
 
     /// @param rid of the mount through which it asks
     /// @param nr  of the request with the report
-    private record Agent(long rid, long nr, AgentReport report, long heardNanos) {}
+    /// @param counted the last report that `done` includes, or null
+    private record Agent(long rid, long nr, AgentReport report, AgentReport counted, long heardNanos) {}
 
     private final LongFunction<String> nodes;
     private final Map<Long, Agent> agents = new LinkedHashMap<>();
@@ -123,8 +124,14 @@ final class ArchiveDesk {
         var agent = agents.get(asked.getAgent());
         // Requests that wait are repeated, and say what was true when they began to.
         boolean older = agent != null && agent.rid == rid && agent.nr > nr;
-        if (asked.hasReport() && !older && agent != null) add(asked.getReport(), agent.report);
-        if (asked.hasReport() && !older) agents.put(asked.getAgent(), new Agent(rid, nr, asked.getReport().toBuilder().setNode(nodes.apply(rid)).build(), nowNanos));
+        if (asked.hasReport() && !older) {
+            var report = asked.getReport().toBuilder().setNode(nodes.apply(rid)).build();
+            var counted = agent == null ? null : agent.counted;
+            // A new server may first hear a request that has waited for weeks, and would count the work of those weeks again.
+            boolean fresh = asked.getMore() == 0;
+            if (fresh && counted != null) add(report, counted);
+            agents.put(asked.getAgent(), new Agent(rid, nr, report, fresh ? report : counted, nowNanos));
+        }
         for (var waiter : waiters.values()) {
             if (waiter.agent != asked.getAgent()) continue;
             waiter.postponed = asked.getPostponedList().contains(waiter.wanted.getNr());

@@ -179,6 +179,21 @@ class ArchiveDeskTest {
     }
 
     @Test
+    void the_old_report_of_a_waiting_request_does_not_count_an_agents_work_again() {
+        reports(1, 0);
+        reports(0, 5000);
+        reports(0, 5007);
+        assertThat(desk.done().getCopiedBytes()).isEqualTo(7);
+        reports(1, 0);
+        assertThat(desk.done().getCopiedBytes()).as("a restarted node repeats the request under a new number").isEqualTo(7);
+    }
+
+    private void reports(int more, long copiedBytes) {
+        send(A, ++requests, ServerRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(AGENT).setMore(more)
+                .setReport(AgentReport.newBuilder().setCopiedBytes(copiedBytes))));
+    }
+
+    @Test
     void who_follows_the_queue_sees_each_wait_once() {
         waits(A, 1, 0, 10, 0);
         var listed = list(0, false);
