@@ -16,13 +16,17 @@ public final class Updatedb {
 
     /// Returns whether it has changed the file.
     public static boolean pruneCairn() throws IOException {
-        var text = Files.exists(CONFIG) ? Files.readString(CONFIG, StandardCharsets.ISO_8859_1) : "";
+        return pruneCairn(CONFIG);
+    }
+
+    static boolean pruneCairn(Path config) throws IOException {
+        var text = Files.exists(config) ? Files.readString(config, StandardCharsets.ISO_8859_1) : "";
         var pruned = text.replaceFirst("(?m)^\\h*PRUNEFS\\h*=\\h*\"", "$0fuse.cairn ");
         // A comment with the type is the operator's way to say no.
         if (text.contains("fuse.cairn") || pruned.equals(text)) {
             return false;
         }
-        var file = CONFIG.toRealPath();
+        var file = config.toRealPath();
         var mode = Files.getPosixFilePermissions(file);
         AtomicFile.store(file, fresh -> Files.setPosixFilePermissions(Files.writeString(fresh, pruned, StandardCharsets.ISO_8859_1), mode));
         return true;
