@@ -47,14 +47,14 @@ final class History implements ModelVolume.Judge {
     /// A rule can be taken out: the code that applies it then always gets the answer that lets it go on.
     enum Rule {
         NONE(1, ""),
-        BATCH_IS_OPEN(900, "was deleted"),
-        FILE_NEEDS(5, "a file needs it"),
+        BATCH_IS_OPEN(932, "was deleted"),
+        FILE_NEEDS(9, "a file needs it"),
         SNAPSHOT_NEEDS(1, "a snapshot needs it"),
-        CATALOGUE_NEEDS(53, "the catalogue needs it"),
-        OTHER_VOLUME_NEEDS(10, "a restored volume needs it"),
-        BATCH_STILL_EXISTS(536, "was deleted"),
-        HISTORY_NEEDS(2, "an earlier state needs it"),
-        COPY_IS_CONFIRMED(39, "was lost"),
+        CATALOGUE_NEEDS(68, "the catalogue needs it"),
+        OTHER_VOLUME_NEEDS(13, "a restored volume needs it"),
+        BATCH_STILL_EXISTS(546, "was deleted"),
+        HISTORY_NEEDS(7, "an earlier state needs it"),
+        COPY_IS_CONFIRMED(76, "was lost"),
         COPIES_IN_TWO_TIERS(1, "tiers with the released inode");
 
         /// The search for a history that notices the missing rule begins here. That only saves time.
@@ -140,6 +140,8 @@ final class History implements ModelVolume.Judge {
     private final String kept;
     private Policy policy;
     private boolean faults = true;
+    private long standingUntilTurn;
+    private String standingReference = "";
 
     History(long seed, Rule takenOut) {
         random = new SplittableRandom(seed);
@@ -328,13 +330,29 @@ final class History implements ModelVolume.Judge {
 
     /// The worst moment to stand still lies between storing an object and noting it. Others may take the batch over, and fail too.
     private void standStill(Agent agent, String object) {
-        turns.current.standsUntilTurn = turns.count + random.nextInt(1200);
+        // In the aimed histories one job stands at a time, so that others are free to delete its object. It wakes up when they have.
+        boolean aimed = meetsSweeps || losesBatches;
+        if (aimed && turns.count < standingUntilTurn) {
+            return;
+        }
+        long until = turns.count + (aimed ? 1500 : random.nextInt(1200));
+        standingUntilTurn = until;
+        standingReference = agent.tier.reference(object);
+        turns.current.standsUntilTurn = aimed ? 0 : until;
         if (meetsSweeps) {
             millis += Duration.ofDays(8).toMillis();
         } else if (losesBatches || random.nextBoolean()) {
             volume.state(agent.tier.name()).unlock(agent, true);
             stores.get(agent.tier).refused = losesBatches || random.nextBoolean() ? object.substring(0, 6) : "nothing";
         }
+        turns.await(() -> !aimed || !faults || turns.count >= Math.min(until, standingUntilTurn)
+                || stores.get(agent.tier).deleted.contains(object));
+    }
+
+    /// A job that has just heard that no file needs the object stands still, and the object's batch goes on to its end.
+    private void changePlaces() {
+        standingUntilTurn = 0;
+        turns.current.standsUntilTurn = turns.count + 600;
         turns.await(() -> true);
     }
 
@@ -362,6 +380,10 @@ final class History implements ModelVolume.Judge {
                 if (faults && method.getName().equals("put") && ObjectKeys.isKey((String) args[0])
                         && random.nextInt(losesBatches || meetsSweeps ? 3 : 8) == 0) {
                     standStill((Agent) turns.current.owner, (String) args[0]);
+                }
+                if (meetsSweeps && faults && method.getName().equals("having") && args[0].equals(standingReference)
+                        && isCalledBy("Collector.ask")) {
+                    changePlaces();
                 }
                 return result instanceof TierState state ? exposed(TierState.class, state) : result;
             } catch (InvocationTargetException e) {
