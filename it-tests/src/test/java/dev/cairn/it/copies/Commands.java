@@ -82,9 +82,8 @@ final class Commands {
         if (heard == null || !admit("up --listen", heard, machine.namedDisks(), false)) {
             return false;
         }
-        var notOlder = machine.namedDisks().stream().filter(disk -> disk.evidence(disk.cached).replica()
-                .filter(replica -> replica.state().term() >= heard.term()).isPresent()).toList();
-        var newest = choose(machine, notOlder, Set.of()).chosen().state();
+        var newest = RecoveryChoice.atNewAddress(machine.namedDisks().stream().map(disk -> disk.evidence(disk.cached)).toList(),
+                new StoredReplica(heard, now(), false));
         found(machine, directory.nodeId, newHistory(VolumeHistory.Cause.NEW_ADDRESS).begin(newest, newest),
                 List.copyOf(directory.disks.keySet()));
         return up(machine);

@@ -208,10 +208,7 @@ public record Founding(StateDirectory state) {
         var file = new MemberFile(state);
         try (var disks = GivenDisks.open(List.of(), label.fsid())) {
             var _ = disks.addThoseOf(file, LocalDevice.Mode.READ_WRITE);
-            // A backup that is only seconds old passes the rule, and the new slot has no mark that would show it.
-            var newest = new RecoveryChoice(disks.evidence(label.fsid()).stream().filter(disk -> disk.replica()
-                    .filter(replica -> replica.state().term() >= heard.state().term()).isPresent()).toList(), Optional.of(heard), Set.of())
-                    .chosen().state();
+            var newest = RecoveryChoice.atNewAddress(disks.evidence(label.fsid()), heard);
             // A history that has never run keeps the name that its recovery has printed.
             boolean hasRun = file.read().getDisksList().stream().anyMatch(Member.Disk::getAdded);
             refound(label, hasRun ? NewHistory.hereAndNow(VolumeHistory.Cause.NEW_ADDRESS).begin(newest, newest) : newest,

@@ -71,6 +71,14 @@ public final class RecoveryChoice {
         slot.ifPresent(replica -> consider(new Candidate(replica, ByteString.EMPTY)));
     }
 
+    /// The state with which an only slot goes on at a new address. A backup of its journal that is only seconds old passes the rule,
+    /// and the new slot has no mark that would show it.
+    public static ServerState atNewAddress(List<DiskEvidence> disks, StoredReplica slot) {
+        var notOlder = disks.stream()
+                .filter(disk -> disk.replica().filter(replica -> replica.state().term() >= slot.state().term()).isPresent()).toList();
+        return new RecoveryChoice(notOlder, Optional.of(slot), Set.of()).chosen().state();
+    }
+
     private void consider(Candidate next) {
         if (heads.stream().noneMatch(head -> head.beats(next))) {
             heads.removeIf(next::beats);
