@@ -188,6 +188,28 @@ class ClusterHistory extends World {
         checkTheEnd(machines.getLast().directory.quorum);
     }
 
+    /// An only machine loses all its disks while it runs. They come back, or a spare machine recovers them.
+    void pullAllDisks(boolean comeBack) {
+        onlyEmptyFiles = true;
+        found();
+        var machine = machines.getFirst();
+        ownedDisks().forEach(machine::unplug);
+        time.sleep(20 * SECOND);
+        if (commands.manage(machine, ManageCopies.newBuilder().setSyncJournal(true)).isEmpty()) {
+            throw new Violation(Kind.STUCK, "a server without disks takes no order");
+        }
+        var next = comeBack ? machine : machines.getLast();
+        ownedDisks().forEach(next::plugIn);
+        if (!comeBack) {
+            original.term.end();
+            time.sleep(10 * SECOND);
+            commands.down(original.running());
+            commands.recover(next, ownedDisks(), false);
+            commands.up(next);
+        }
+        checkTheEnd(next.directory.quorum);
+    }
+
     private void found() {
         var members = machines.subList(0, onlyMachine ? 1 : 3);
         members.forEach(machine -> IntStream.range(0, onlyMachine ? 3 : 2).forEach(_ -> install(new OwnedDisk(this, machine))));

@@ -125,7 +125,8 @@ final class Term extends Link.Caller {
             batch.forEach(this::note);
         }
         append.finish().run();
-        decision.sends().forEach(message -> ways.getOrDefault(message.getRid(), _ -> {}).accept(message));
+        decision.sends().stream().filter(message -> !journal.withholds(message))
+                .forEach(message -> ways.getOrDefault(message.getRid(), _ -> {}).accept(message));
         // Owned disks fence by the version of the map.
         decision.fences().forEach(mount -> fenced.add(mount.rid()));
     }

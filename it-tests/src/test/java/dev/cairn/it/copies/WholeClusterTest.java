@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /// `-Dcairn.seed=N` plays one history and tells it, `-Dcairn.long` plays 10 000, and `-Dcairn.histories=N` so many.
 class WholeClusterTest {
@@ -32,6 +33,22 @@ class WholeClusterTest {
                 startMachinesWithoutDisks();
             }
         }).assertSound(2, 3);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void an_only_machine_promises_nothing_until_a_disk_is_back(boolean comeBack) {
+        new Seeds((seed, omission, log) -> new ClusterHistory(seed, omission, log) {
+            @Override
+            void happen() {
+                pullAllDisks(comeBack);
+            }
+        }).assertSound(3, 3);
+    }
+
+    @Test
+    void disks_that_leave_a_running_machine_have_all_its_fsyncs() {
+        seeds.assertSound(996, 996);
     }
 
     @Test

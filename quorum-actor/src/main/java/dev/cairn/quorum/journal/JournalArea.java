@@ -55,11 +55,15 @@ public record JournalArea(long firstBlock, long quarterBlocks) {
         return LogScan.from(disk, fsid, List.of(pair(0, 0), pair(1, 0)), 0);
     }
 
+    public boolean hasRoomFor(int imageBytes) {
+        return DeviceLog.pairsFor(imageBytes) <= quarterBlocks;
+    }
+
     /// Begins a generation beside the present one, and then erases the head of that. So damage never brings an outdated state back,
     /// and the next writer finds the free half without reading a whole generation.
     public DeviceLog begin(BlockDevice disk, long fsid, long eventNr, ByteString image) throws DeviceException {
         long imagePairs = DeviceLog.pairsFor(image.size());
-        if (imagePairs > quarterBlocks) {
+        if (!hasRoomFor(image.size())) {
             throw new DeviceException("%s: has room for a journal of %d bytes, and the volume needs %d"
                     .formatted(disk.name(), DeviceLog.bytesIn(quarterBlocks), image.size()));
         }

@@ -333,7 +333,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         for (var message : messages) {
             var mount = mounts.get(message.getRid());
             // Known from before this term, and silent since: it will ask.
-            if (mount != null) outbox.send(wayTo(mount), message);
+            if (mount != null && !journal.withholds(message)) outbox.send(wayTo(mount), message);
         }
     }
 

@@ -127,7 +127,8 @@ final class RecoverCommand extends StateCommand.Printing {
                 environment().out().flush();
             }
             if (choice.mayLackLastCommits()) {
-                progress().warn("not all nodes had stopped in this state, so it may lack what was fsynced in the ten seconds after it");
+                progress().warn("not all nodes had stopped in this state, so it may lack what was fsynced in the ten seconds after it, "
+                        + "or while no disk took the journal");
             }
             var history = dryRun.wanted ? "" : recover(disks);
             var recovered = RecoveredVolume.newBuilder().setFsid(disks.label().fsidText()).setAsOfSeconds(disks.asOf().getEpochSecond())

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server.persistence;
 
 import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.ServerMessage;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
@@ -54,7 +55,7 @@ final class DiskJournal implements TermJournal {
         }
         // The replicas flush while the slots do. A new map has to count first, because it says which disks may be written.
         if (replicas.mapVersion() == state.chunks().version()) {
-            if (!tick && !syncRequested && !barrier.isRoundDue(node.time.nowNanos())
+            if (!tick && !syncRequested && !barrier.isRoundDue(node.time.nowNanos()) && replicas.storedEventNr() > 0
                     && replicas.durableEventNrs().stream().noneMatch(barrier::isBehind)) {
                 return Append.onlyToSlots(batch);
             }
@@ -79,6 +80,8 @@ final class DiskJournal implements TermJournal {
             replicas.catchUp(state, _ -> true);
         }
         awaitBarrier(state, batch);
+        // Only commits can make room for the journal, so they must not wait for it.
+        barrier.endBatch(state, batch, replicas.lacksRoom(map) ? state.eventNr() : replicas.storedEventNr());
         syncRequested = false;
         replicas.endBatch();
         if (tick) {
@@ -111,6 +114,11 @@ final class DiskJournal implements TermJournal {
                 node.time.park(LOOK_AGAIN.toNanos());
             }
         }
+    }
+
+    @Override
+    public boolean withholds(ServerMessage message) {
+        return message.getReply().hasCommitted() && barrier.withholdsCommitOf(message.getRid());
     }
 
     Optional<String> trouble() {

@@ -4,7 +4,9 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
@@ -17,6 +19,10 @@ final class JournalBarrier {
     static final int REPLICAS_MIN = 2;
     private static final Duration ROUND = Duration.ofSeconds(2);
 
+    /// By rid, the mount's last change of files, while no replica has it.
+    private final Map<Long, Long> unstoredEventNrs = new HashMap<>();
+    /// A recovery from the replicas would warn that it may lack commits.
+    private boolean recoveryWarns;
     /// Nothing is answered before the replicas have this event.
     private long barrierEventNr;
     /// The last event that has put freed blocks into a quarantine.
@@ -94,6 +100,30 @@ final class JournalBarrier {
 
     boolean isBehind(long durableEventNr) {
         return durableEventNr < barrierEventNr;
+    }
+
+    /// Notes which commits are only in the slots, now that the wait for this batch has ended.
+    ///
+    /// @param storedEventNr the last event that any replica has
+    void endBatch(ServerState state, List<ServerEvent> batch, long storedEventNr) {
+        for (var event : batch) {
+            if (event.hasTermStarted()) {
+                // A mount may repeat a commit whose answer the former term has withheld.
+                state.mounts().keySet().forEach(rid -> unstoredEventNrs.put(rid, state.eventNr()));
+                recoveryWarns = allowsLag(state);
+            } else if (event.getLogRecorded().hasRun()) {
+                unstoredEventNrs.put(event.getLogRecorded().getRid(), state.eventNr());
+            }
+        }
+        unstoredEventNrs.values().removeIf(eventNr -> eventNr <= storedEventNr);
+        if (storedEventNr >= state.eventNr()) {
+            recoveryWarns = allowsLag(state);
+        }
+    }
+
+    /// Whether a recovery from the disks would lose this mount's last commit without a warning.
+    boolean withholdsCommitOf(long rid) {
+        return !recoveryWarns && unstoredEventNrs.containsKey(rid);
     }
 
     /// With fewer than two replicas the server waits for those that it has, because the slots have every batch.

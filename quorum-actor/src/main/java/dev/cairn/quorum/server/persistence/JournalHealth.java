@@ -69,16 +69,20 @@ final class JournalHealth {
     /// hold up a rolling upgrade.
     ///
     /// @param written the disks whose replicas have a state of this term
-    Optional<String> review(ChunkMap map, List<VolumeDevice> written, long nowNanos) {
+    /// @param lacksAllDisks no disk takes the journal, and not for lack of room. That counts even if all are out
+    Optional<String> review(ChunkMap map, List<VolumeDevice> written, boolean lacksAllDisks, long nowNanos) {
         written.forEach(device -> failures.remove(device.getNr()));
         written.forEach(device -> presumed.remove(device.getNr()));
         var possible = map.devices().stream().filter(device -> !device.getOut() && device.getJournalBytes() > 0).toList();
-        if (JournalPlacement.DOMAINS.stream().allMatch(domain -> domains(written, domain) >= domains(possible, domain))) {
+        if (!lacksAllDisks && JournalPlacement.DOMAINS.stream().allMatch(domain -> domains(written, domain) >= domains(possible, domain))) {
             soundNanos = nowNanos;
         }
-        return nowNanos - soundNanos < TROUBLE_AFTER.toNanos() ? Optional.empty()
-                : Optional.of("too few disks have the journal: " + possible.stream().map(device -> failures.get(device.getNr()))
-                        .filter(Objects::nonNull).map(Failure::why).findFirst().orElse("copies have yet to make room for it"));
+        if (nowNanos - soundNanos < TROUBLE_AFTER.toNanos()) {
+            return Optional.empty();
+        }
+        var why = possible.stream().map(device -> failures.get(device.getNr())).filter(Objects::nonNull).map(Failure::why).findFirst();
+        return Optional.of(lacksAllDisks ? "no disk takes the journal, so commits may wait for one: " + why.orElse("all disks are out")
+                : "too few disks have the journal: " + why.orElse("copies have yet to make room for it"));
     }
 
     /// Counts no further than the barrier needs.

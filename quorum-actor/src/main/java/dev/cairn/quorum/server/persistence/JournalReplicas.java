@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.state.ServerState;
 import java.util.List;
 import java.util.Map;
@@ -25,6 +26,8 @@ final class JournalReplicas {
     private final Map<Integer, JournalReplica> open = new TreeMap<>();
     /// Shared by the replicas during one batch; null until one needs it.
     private @Nullable ByteString image;
+    /// Of the latest image.
+    private int imageBytes;
     private volatile long mapVersion;
     private volatile boolean closed;
 
@@ -49,6 +52,18 @@ final class JournalReplicas {
         return open.values().stream().map(JournalReplica::durableEventNr).toList();
     }
 
+    /// Of the open replica that has come furthest, or 0.
+    long storedEventNr() {
+        return open.values().stream().mapToLong(JournalReplica::durableEventNr).max().orElse(0);
+    }
+
+    /// Whether there is no replica because the disks have no area for it yet, or one that is too small.
+    boolean lacksRoom(ChunkMap map) {
+        return open.isEmpty() && (map.devices().stream().noneMatch(VolumeDevice::getJournalReady)
+                || map.devices().stream().filter(device -> !device.getOut())
+                        .anyMatch(device -> !device.getJournalReady() || !JournalArea.of(device).hasRoomFor(imageBytes)));
+    }
+
     /// Begins to write what the replicas lack.
     ///
     /// @param isDue selects replicas by their last durable event
@@ -63,6 +78,7 @@ final class JournalReplicas {
     private ByteString imageOf(ServerState state) {
         if (image == null) {
             image = state.snapshot().toByteString();
+            imageBytes = image.size();
         }
         return image;
     }
@@ -109,7 +125,7 @@ final class JournalReplicas {
     /// See [JournalHealth#review].
     Optional<String> review(ChunkMap map) {
         var written = open.values().stream().filter(replica -> replica.durableEventNr() > 0).map(replica -> replica.device).toList();
-        return health.review(map, written, node.time.nowNanos());
+        return health.review(map, written, written.isEmpty() && !lacksRoom(map), node.time.nowNanos());
     }
 
     /// Of the map by which the replicas are placed.

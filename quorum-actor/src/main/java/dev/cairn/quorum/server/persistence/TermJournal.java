@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server.persistence;
 
 import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.ServerMessage;
 import dev.cairn.quorum.journal.JournalPlugin;
 import dev.cairn.quorum.state.ServerState;
 import java.util.List;
@@ -36,6 +37,11 @@ public interface TermJournal {
 
     /// @param events that the state has just applied
     Append append(ServerState state, List<ServerEvent> events, boolean tick);
+
+    /// Whether the message would promise more than the devices have. The mount asks again, and the state keeps the answer.
+    default boolean withholds(ServerMessage message) {
+        return false;
+    }
 
     /// Persisted first when [#recover] has found another state than the slots have. The snapshot that follows is the new state.
     default Append adopt() {

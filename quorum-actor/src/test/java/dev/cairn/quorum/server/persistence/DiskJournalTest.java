@@ -186,6 +186,19 @@ class DiskJournalTest {
     }
 
     @Test
+    void theWaitForADiskIsReportedAlsoWhenAllAreOut() {
+        begin(1, 1, "a");
+        var disk = history.state.chunks().device(FIRST_NR);
+        history.changeMap(ChunkMapDelta.newBuilder().addAllDevices(history.state.chunks().devices().stream()
+                .map(device -> device.toBuilder().setOut(true).build()).toList()));
+        pass(40);
+        assertThat(node.trouble()).contains("no disk takes the journal, so commits may wait for one: all disks are out");
+        history.changeMap(ChunkMapDelta.newBuilder().addDevices(disk));
+        pass(1);
+        assertThat(node.trouble()).isEmpty();
+    }
+
+    @Test
     void anUnreachableDiskDoesNotKeepTheJournalFromItsNeighbours() {
         begin(1, 1, "aaa");
         unreachableDisk = 0;
@@ -257,7 +270,7 @@ class DiskJournalTest {
         begin(1, 3, "ab");
         history.commitInline(2 << 20);
         pass(40);
-        assertThat(node.trouble().orElseThrow()).contains("has room for a journal of");
+        assertThat(node.trouble().orElseThrow()).contains("has room for a journal of").doesNotContain("commits may wait");
         history.mergeAll();
         pass(6);
         assertThat(node.trouble()).isEmpty();
