@@ -30,6 +30,11 @@ public final class ChildProcess {
     /// @param output standard output and standard error
     /// @param late   the time was over, and the program and its children were killed
     public record Result(int code, String output, boolean late) {
+        /// Empty if the program was late.
+        public OptionalInt ownCode() {
+            return late ? OptionalInt.empty() : OptionalInt.of(code);
+        }
+
         /// Returns the output of a program that has succeeded.
         public String orThrow(String what) throws IOException {
             if (code != 0) {

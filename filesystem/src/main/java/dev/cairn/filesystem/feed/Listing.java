@@ -2,13 +2,15 @@ package dev.cairn.filesystem.feed;
 
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Entry;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.transaction.items.Items;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 
-/// Reads directories from committed items, without locks.
+/// Reads directories and inodes from items, and takes no locks.
 public final class Listing {
     public record Name(byte[] bytes, long ino) {}
 
@@ -17,6 +19,10 @@ public final class Listing {
     /// The inode that a name in a directory stands for.
     public static Optional<Long> find(Items items, long dir, byte[] name) {
         return Optional.ofNullable(Directories.find(items, dir, name)).map(Entry::ino);
+    }
+
+    public static Optional<Inode> inode(Items items, long ino) {
+        return Optional.ofNullable(Inodes.loadOrNull(items, ino));
     }
 
     /// The first names of a directory, in the order of readdir. An inode that is no directory has none.

@@ -1,7 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.Threads;
-import dev.cairn.filesystem.Directories;
+import dev.cairn.filesystem.feed.Listing;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.fuse.cache.CachedNames;
 import dev.cairn.fuse.cache.CachedNames.Name;
@@ -44,8 +44,7 @@ record NameValidation(Request request, CachedNames cached) {
 
     private static boolean hasChanged(ReadTx tx, Name name) {
         tx.lockToRead(name.dir);
-        var entry = Directories.find(tx, name.dir, name.bytes());
-        return entry == null || entry.ino() != name.ino;
+        return Listing.find(tx, name.dir, name.bytes()).filter(ino -> ino == name.ino).isEmpty();
     }
 
     /// A notice needs the kernel's lock of the directory, which this request's own caller may hold. The name's timeout ends that wait.

@@ -13,6 +13,7 @@ import dev.cairn.block.VolumeDevices;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
+import dev.cairn.linux.ChildProcess;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.secret.SecretChange;
@@ -65,7 +66,11 @@ public final class LocalDevices extends PairDevices implements DeviceSizes, Slot
     }
 
     static LocalDevices open(NodeContext node, NodeConfig.Devices pair) throws IOException {
-        var fence = node.config.fence().map(FencingCommand::new);
+        var fence = node.config.fence().map(text -> new FencingCommand(text, (command, within) -> {
+            var result = ChildProcess.run(command, within);
+            System.out.print(result.output());
+            return result.ownCode();
+        }));
         try {
             // What an earlier process of this node had begun has ended with it.
             fence.ifPresent(FencingCommand::letIn);

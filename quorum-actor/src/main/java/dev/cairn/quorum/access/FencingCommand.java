@@ -1,11 +1,11 @@
 package dev.cairn.quorum.access;
 
-import dev.cairn.linux.ChildProcess;
 import dev.cairn.quorum.QuorumException;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.OptionalInt;
 
 /// The operator's command that decides which machines may write to shared devices: `deploy/fence-scsi` is one.
 ///
@@ -13,8 +13,14 @@ import java.util.List;
 ///     COMMAND --join ............. exit code 0: the node that runs it can write
 ///
 /// @param text for the shell
-public record FencingCommand(String text) {
+public record FencingCommand(String text, Runner runner) {
     private static final Duration ENDS_WITHIN = Duration.ofSeconds(60);
+
+    public interface Runner {
+        /// Returns the exit code, or nothing for a late command. That must be killed with its children, which could otherwise shut the
+        /// node out after it has come back.
+        OptionalInt run(List<String> command, Duration within) throws IOException;
+    }
 
     /// @param host may be empty
     void shutOut(String nodeId, String host, long rid) {
@@ -32,12 +38,9 @@ public record FencingCommand(String text) {
         var command = new ArrayList<>(List.of("/bin/sh", "-c", text + " \"$@\"", "fence"));
         command.addAll(List.of(arguments));
         try {
-            // A late command is killed with its children, which could otherwise shut the node out after it has come back.
-            var result = ChildProcess.run(command, ENDS_WITHIN);
-            System.out.print(result.output());
-            if (result.late()) throw new QuorumException("the fence command has not ended within %d s".formatted(ENDS_WITHIN.toSeconds()));
-            if (result.code() != 0)
-                throw new QuorumException("the fence command ended with %d; its output is in the node's log".formatted(result.code()));
+            int code = runner.run(command, ENDS_WITHIN)
+                    .orElseThrow(() -> new QuorumException("the fence command has not ended within %d s".formatted(ENDS_WITHIN.toSeconds())));
+            if (code != 0) throw new QuorumException("the fence command ended with %d; its output is in the node's log".formatted(code));
         } catch (IOException e) {
             throw new QuorumException("the fence command cannot be run: " + e.getMessage(), e);
         }

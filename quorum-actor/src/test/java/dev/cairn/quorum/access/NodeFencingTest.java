@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.linux.ChildProcess;
 import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.quorum.state.SlotId;
 import java.nio.file.Files;
@@ -29,9 +30,13 @@ class NodeFencingTest {
             new NodeFencing(slots > 1, () -> some, 0, identity, new Neighbours(), rid -> {
                 gates.add(rid);
                 return CompletableFuture.completedFuture(null);
-            }, Optional.ofNullable(command).map(FencingCommand::new)).refuse(mount).toCompletableFuture().get(20, TimeUnit.SECONDS);
+            }, Optional.ofNullable(command).map(NodeFencingTest::fenceCommand)).refuse(mount).toCompletableFuture().get(20, TimeUnit.SECONDS);
         }
         assertThat(gates).contains(mount.rid());
+    }
+
+    private static FencingCommand fenceCommand(String text) {
+        return new FencingCommand(text, (command, within) -> ChildProcess.run(command, within).ownCode());
     }
 
     @Test
@@ -65,7 +70,7 @@ class NodeFencingTest {
         refuse(3, new Fencing.Mount(0xab, "other", 5, false, false, false, Set.of()), "sh '%s' first".formatted(command));
         assertThat(told).hasContent("first other  00000000000000ab");
         assertThatThrownBy(() -> refuse(3, new Fencing.Mount(1, "other", 5, false, false, false, Set.of()), "exit 3;")).hasMessageContaining("ended with 3");
-        new FencingCommand("sh '%s' first".formatted(command)).letIn();
+        fenceCommand("sh '%s' first".formatted(command)).letIn();
         assertThat(told).hasContent("first --join");
     }
 }

@@ -3,7 +3,6 @@ package dev.cairn.tier.health;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.feed.Changes;
 import dev.cairn.filesystem.feed.Listing;
@@ -35,7 +34,7 @@ public record CommittedTier(Items items, long dir) implements TierView {
         for (var name : path.split("/", -1)) {
             found = found.flatMap(parent -> Listing.find(items, parent, name.getBytes(UTF_8)));
         }
-        return found.map(ino -> Inodes.loadOrNull(items, ino));
+        return found.flatMap(ino -> Listing.inode(items, ino));
     }
 
     /// Agents of format 2 have their cursor in the contents of a file, which are not among the items.
@@ -74,7 +73,7 @@ public record CommittedTier(Items items, long dir) implements TierView {
 
     @Override
     public @Nullable TierFile file(long ino) {
-        var inode = Inodes.loadOrNull(items, ino);
+        var inode = Listing.inode(items, ino).orElse(null);
         if (inode == null) {
             return null;
         }
