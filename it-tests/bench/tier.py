@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Times how fast a tier copies and stages: an older version, this one, and this one with a key.
 
-    it-tests/bench/tier.py --old LAUNCHER --endpoint http://HOST:PORT --bucket NAME
+    it-tests/bench/tier.py --old LAUNCHER [--endpoint http://HOST:PORT --bucket NAME]
 
 Each variant gets a new volume in TMPDIR, a prefix of its own below cairn-bench/, and one agent. Copying lasts from the agent's first batch
 to the end of its last. Staging is one reader of all released files, which also checks them. The table has the medians, and the speeds
 relative to the first variant. It needs root, and the bucket's credentials in the environment. It leaves its objects in the bucket.
+Without a bucket, the tier is a directory beside the volume.
 """
 import argparse
 import collections
@@ -28,13 +29,15 @@ PATIENCE_SECONDS = 600
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("--old", required=True)
-parser.add_argument("--endpoint", required=True)
-parser.add_argument("--bucket", required=True)
+parser.add_argument("--endpoint")
+parser.add_argument("--bucket")
 parser.add_argument("--large-mib", type=int, default=1024, help="of four files together")
 parser.add_argument("--small-files", type=int, default=10000, help="of 4 KiB")
 parser.add_argument("--rounds", type=int, default=1)
 parser.add_argument("--variants", default="old,plain,key", help="also: zstd, key+zstd")
 args = parser.parse_args()
+if bool(args.endpoint) != bool(args.bucket):
+    parser.error("--endpoint and --bucket go together")
 
 noise = os.urandom(MIB + args.small_files + args.large_mib)
 # Each file is a list of (offset, length) in the noise, which no frame of zstd can compress.
@@ -112,7 +115,8 @@ def measure(variant, work, prefix):
     cairn("up", "--state", state, "--meta-size", "2G", "--data-size", f"{2 * args.large_mib + 2048}M", mount)
     agent = None
     try:
-        cairn("tier", "add", "--endpoint", args.endpoint, *options, "cold", f"s3://{args.bucket}/{prefix}", mount)
+        store = ["--endpoint", args.endpoint, f"s3://{args.bucket}/{prefix}"] if args.bucket else [work / "store"]
+        cairn("tier", "add", *options, "cold", *store, mount)
         policy("copy.after = 1 day")
         agent = subprocess.Popen([launcher, "tier", "run", "cold", mount], stdout=subprocess.DEVNULL)
         empty_bytes = used_bytes()
