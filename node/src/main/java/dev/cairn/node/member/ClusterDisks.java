@@ -13,6 +13,7 @@ import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.VolumeSecret;
 import dev.cairn.node.stopped.DiskSet;
@@ -417,7 +418,7 @@ public final class ClusterDisks implements DiskSet {
 
     private ServerState firstState(ServerState state, VolumeHistory.Cause cause) throws IOException {
         try (var identity = NodeIdentity.take(home.dir())) {
-            return choice.firstState(state, NewHistory.hereAndNow(cause), identity.nodeId(), local.known()::contains);
+            return choice.firstState(state, NewHistory.now(cause, ProcFiles.hostName()), identity.nodeId(), local.known()::contains);
         }
     }
 

@@ -211,7 +211,7 @@ public record Founding(StateDirectory state) {
             var newest = RecoveryChoice.atNewAddress(disks.evidence(label.fsid()), heard);
             // A history that has never run keeps the name that its recovery has printed.
             boolean hasRun = file.read().getDisksList().stream().anyMatch(Member.Disk::getAdded);
-            refound(label, hasRun ? NewHistory.hereAndNow(VolumeHistory.Cause.NEW_ADDRESS).begin(newest, newest) : newest,
+            refound(label, hasRun ? NewHistory.now(VolumeHistory.Cause.NEW_ADDRESS, ProcFiles.hostName()).begin(newest, newest) : newest,
                     file.read().toBuilder().setAddress(address.address()).setPort(address.port()));
         }
     }

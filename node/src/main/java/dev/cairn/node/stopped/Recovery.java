@@ -6,6 +6,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.block.LabelProof;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.RecoveredVolume;
@@ -87,7 +88,7 @@ public record Recovery(NodeConfig.Devices volume, HistoryRule.Consent consent, b
     }
 
     private static void beginHistory(VolumeDevices devices, ServerState state, RecoveredVolume.Builder report) throws IOException {
-        var first = NewHistory.hereAndNow(VolumeHistory.Cause.RECOVERY).begin(state, state);
+        var first = NewHistory.now(VolumeHistory.Cause.RECOVERY, ProcFiles.hostName()).begin(state, state);
         RecordedState.replace(devices.metadata(), devices.data(), first);
         report.setHistory(HistoryRule.of(first).name());
     }

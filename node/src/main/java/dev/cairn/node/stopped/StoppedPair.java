@@ -4,6 +4,7 @@ import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.chunks.ChunkIo;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.proto.VolumeHistory;
 import dev.cairn.quorum.history.NewHistory;
 import dev.cairn.quorum.server.persistence.RecordedState;
@@ -55,7 +56,8 @@ public record StoppedPair(VolumeDevices files, List<Path> journals) implements D
 
     @Override
     public ServerState replace(ServerState state) throws IOException {
-        RecordedState.replace(files.metadata(), files.data(), NewHistory.hereAndNow(VolumeHistory.Cause.REPAIR).begin(state(), state));
+        var history = NewHistory.now(VolumeHistory.Cause.REPAIR, ProcFiles.hostName());
+        RecordedState.replace(files.metadata(), files.data(), history.begin(state(), state));
         return RecordedState.read(files.metadata(), files.data(), label().fsid());
     }
 

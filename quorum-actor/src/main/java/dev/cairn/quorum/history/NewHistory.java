@@ -1,6 +1,5 @@
 package dev.cairn.quorum.history;
 
-import dev.cairn.linux.ProcFiles;
 import dev.cairn.proto.VolumeHistory;
 import dev.cairn.quorum.state.ServerState;
 import java.security.SecureRandom;
@@ -17,8 +16,8 @@ public record NewHistory(long id, VolumeHistory.Cause cause, Instant began, Stri
     private static final int ANCESTORS_MAX = 16;
     private static final int HOST_CHARS_MAX = 40;
 
-    public static NewHistory hereAndNow(VolumeHistory.Cause cause) {
-        return new NewHistory(new SecureRandom().nextLong() | 1, cause, Instant.now(), ProcFiles.hostName());
+    public static NewHistory now(VolumeHistory.Cause cause, String host) {
+        return new NewHistory(new SecureRandom().nextLong() | 1, cause, Instant.now(), host);
     }
 
     /// Returns `first` as a state of this history.
