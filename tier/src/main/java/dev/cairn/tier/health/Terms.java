@@ -88,8 +88,12 @@ public final class Terms {
             return LAG_LIMIT.toSeconds();
         }
         long pause = (runs.getLast() - runs.getFirst() < WEEK.toSeconds() ? WEEK : TIMER_PAUSE_MIN).toSeconds();
-        for (int i = 1; i < terms.getSingleRunsSecCount(); i++) {
-            pause = Math.max(pause, terms.getSingleRunsSec(i) - terms.getSingleRunsSec(i - 1));
+        long longest = 0;
+        for (int i = 1; i < runs.size(); i++) {
+            long between = runs.get(i) - runs.get(i - 1);
+            // A single pause of over a week was an outage, and must not hide the next one.
+            pause = Math.max(pause, Math.min(between, Math.max(longest, WEEK.toSeconds())));
+            longest = Math.max(longest, between);
         }
         return pause * 3 / 2;
     }

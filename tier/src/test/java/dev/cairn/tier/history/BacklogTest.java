@@ -236,6 +236,9 @@ class BacklogTest {
         assertThat(findingsAfter(Duration.ZERO)).containsExactly(TierFinding.BEHIND);
         start("", true);
         volume.write("file");
+        assertThat(findingsAfter(Duration.ofDays(14))).as("after one outage").containsExactly(TierFinding.BEHIND);
+        start("", true);
+        volume.write("file");
         assertThat(findingsAfter(Duration.ofDays(14))).isEmpty();
     }
 
