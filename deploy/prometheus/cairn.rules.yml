@@ -243,7 +243,7 @@ groups:
           action: "`cairn tier status` names the files. Put their objects back from the bucket's versions or a backup, then run `cairn tier verify`."
 
       - alert: CairnTierBehind
-        expr: max by (job, volume, tier) ((cairn_tier_lag_seconds > cairn_tier_lag_limit_seconds) * on (job, instance) group_left (volume) cairn:volume)
+        expr: max without (instance) ((cairn_tier_lag_seconds > cairn_tier_lag_limit_seconds) * on (job, instance) group_left (volume) cairn:volume)
         for: 2m
         labels: {severity: ticket}
         annotations:

@@ -57,6 +57,8 @@ class AlertsTest {
         return switch (name) {
             case NOT_RUNNING, NOT_ANSWERING -> series("up", target, "1 0x10");
             case METADATA_LOW, DATA_LOW -> condition + series("cairn_space_low", target, "0 1x10");
+            case TIER_BEHIND -> condition + series("cairn_tier_lag_seconds", target, "3600+60x11")
+                    + series("cairn_tier_lag_limit_seconds", target, "3600x11");
             default -> condition;
         };
     }
