@@ -96,7 +96,7 @@ public final class Scratch implements AutoCloseable {
     /// A refusal as every command makes it: not 0, nothing printed, and one line on standard error, beside what was being
     /// waited for, that says all of this.
     static void refused(TestVolume.Ran ran, String... says) {
-        var lines = ran.err().lines().filter(line -> !line.matches("cairn [a-z]+: waiting for .*\\(\\d+ s\\)")).toList();
+        var lines = ran.err().lines().filter(line -> !line.matches("cairn [a-z]+: waiting(,| for) .*\\(\\d+ s\\)")).toList();
         assertThat(ran.code()).as("exit code; printed: %s %s", ran.out(), ran.err()).isNotZero();
         assertThat(ran.out()).isEmpty();
         assertThat(lines).as("lines on standard error").hasSize(1);
