@@ -127,10 +127,12 @@ class LastCopyTest {
         bucket.lockedUntil = new ConcurrentHashMap<>();
         archive("noise 9M > copied");
         volume.change("echo a > retained; echo b > free");
-        for (var date : List.of("2100-01-01", "2101-01-01")) {
+        for (var date : List.of("2090-01-01", "2091-01-01", "2126-01-01")) {
             cairn("retain --until " + date + " copied retained").orFail();
             volume.agent.copy();
-            var until = Instant.ofEpochSecond(volume.agent.stat("copied").getRetainedUntil());
+            // Some servers overflow a later date, which would end the lock.
+            var until = date.startsWith("21") ? Instant.parse("2100-01-01T00:00:00Z")
+                    : Instant.ofEpochSecond(volume.agent.stat("copied").getRetainedUntil());
             var keys = Stream.concat(volume.agent.copyOf("copied").keys().stream(), Stream.of(volume.agent.copyOf("retained").object()));
             assertThat(bucket.lockedUntil).isEqualTo(keys.collect(Collectors.toMap(key -> key, _ -> until)));
             assertThat(cairn("audit copied").orFail().out()).contains("locked until " + until);
