@@ -34,6 +34,10 @@ public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> lea
         return leaving.isEmpty() ? copies : copies.stream().filter(copy -> !leaving.contains(copy)).toList();
     }
 
+    public boolean hasFragments() {
+        return copies.stream().anyMatch(Copy::isFragment);
+    }
+
     public boolean isOn(int deviceNr) {
         return copies.stream().anyMatch(copy -> copy.device() == deviceNr);
     }

@@ -12,7 +12,7 @@ import java.util.Map;
 public final class ChunkAudit {
     private ChunkAudit() {}
 
-    /// A sentence for each copy that overlaps another one on its device, and for each range of blocks that all copies miss.
+    /// A sentence for each copy that overlaps another one on its device, and for each range of blocks that cannot be decoded.
     public static List<String> problems(ChunkMap map) {
         var problems = new ArrayList<String>();
         Map<Integer, ExtentSet> takenBytes = new HashMap<>();
@@ -20,7 +20,7 @@ public final class ChunkAudit {
             for (var chunk : map.chunks(space)) {
                 for (var copy : chunk.copies()) {
                     var taken = takenBytes.computeIfAbsent(copy.device(), _ -> new ExtentSet());
-                    var bytes = new Extent(copy.byteOffset(chunk.blocks().start()), chunk.bytes());
+                    var bytes = new Extent(copy.byteOffset(chunk.blocks().start()), copy.bytes(chunk.blocks().count()));
                     if (taken.overlaps(bytes)) {
                         problems.add("the copy of %s blocks %s overlaps another copy on device %d"
                                 .formatted(space.word(), chunk.blocks(), copy.device()));
@@ -28,7 +28,8 @@ public final class ChunkAudit {
                     taken.include(bytes);
                 }
                 map.heldByAny(chunk.copies(), chunk.blocks()).outside(chunk.blocks())
-                        .forEach(lost -> problems.add("%s blocks %s are missing in all their copies".formatted(space.word(), lost)));
+                        .forEach(lost -> problems.add("%s blocks %s are missing in %s"
+                                .formatted(space.word(), lost, chunk.hasFragments() ? "too many fragments" : "all their copies")));
             }
         }
         return problems;

@@ -22,7 +22,8 @@ import java.util.stream.Stream;
 
 /// Says on which devices each block has its copies, and which blocks each copy misses. Changed by deltas alone. One thread.
 ///
-/// **Each copy holds the committed bytes of a block durably, or has that block in its missing set. No block is missing in all copies.**
+/// **Each copy holds the committed bytes of a block durably, or has that block in its missing set. Every block is held by
+/// a replica, or by k different fragments of one code.**
 ///
 /// Version 0 is the map of every volume that mkfs has made, in any format: each space is one chunk without an end, on its own device
 /// at the same offsets.
@@ -43,6 +44,7 @@ public final class ChunkMap {
     private final NavigableMap<Copy, ExtentSet> missing = new TreeMap<>();
     private CopyPolicy policy = CopyPolicy.getDefaultInstance();
     private long version;
+    private int codedChunks;
     private int nextDeviceNr = DATA_DEVICE + 1;
 
     public ChunkMap() {
@@ -78,6 +80,7 @@ public final class ChunkMap {
         if (delta.getWhole()) {
             List.of(devices, metadata, data, missing).forEach(NavigableMap::clear);
             withLeaving.clear();
+            codedChunks = 0;
             nextDeviceNr = delta.getNextDeviceNr();
         } else if (delta.getVersion() != version + 1) {
             throw new IllegalStateException("version %d of the chunk map follows version %d".formatted(delta.getVersion(), version));
@@ -103,12 +106,16 @@ public final class ChunkMap {
     }
 
     private void place(Chunk chunk) {
+        if (!chunk.copies().stream().allMatch(Copy::isWellFormed)) {
+            throw new IllegalStateException("the chunk map names a fragment that no code has: " + chunk);
+        }
         var space = space(chunk.space());
         long start = chunk.blocks().start();
         long end = chunk.blocks().end();
         for (var part : chunks(chunk.space(), chunk.blocks())) {
             var former = space.remove(space.floorKey(part.blocks().start()));
             withLeaving.remove(former);
+            codedChunks -= former.hasFragments() ? 1 : 0;
             if (former.blocks().start() < start) {
                 put(former.part(former.blocks().start(), start));
             }
@@ -124,6 +131,7 @@ public final class ChunkMap {
 
     private void put(Chunk chunk) {
         space(chunk.space()).put(chunk.blocks().start(), chunk);
+        codedChunks += chunk.hasFragments() ? 1 : 0;
         if (!chunk.leaving().isEmpty()) {
             withLeaving.add(chunk);
         }
@@ -161,6 +169,11 @@ public final class ChunkMap {
         return policy;
     }
 
+    /// Whether some chunk has fragments, or is to get them.
+    public boolean hasParity() {
+        return codedChunks > 0 || policy.getDataK() > 1;
+    }
+
     public int nextDeviceNr() {
         return nextDeviceNr;
     }
@@ -190,7 +203,7 @@ public final class ChunkMap {
         return !devices.isEmpty() && isOwned(devices.firstEntry().getValue());
     }
 
-    /// Whether some chunk on the device has no complete copy on another device that is in.
+    /// Whether some chunk on the device cannot be decoded from the complete copies on other devices that are in.
     public boolean isNeeded(int deviceNr) {
         return areNeeded(Set.of(deviceNr));
     }
@@ -198,8 +211,8 @@ public final class ChunkMap {
     /// As [#isNeeded], for devices that would go out together.
     public boolean areNeeded(Set<Integer> numbers) {
         return Stream.of(Role.values()).flatMap(space -> chunks(space).stream())
-                .anyMatch(chunk -> numbers.stream().anyMatch(chunk::isOn) && chunk.copies().stream()
-                        .noneMatch(copy -> !numbers.contains(copy.device()) && isIn(copy) && !missesAny(copy, chunk.blocks())));
+                .anyMatch(chunk -> numbers.stream().anyMatch(chunk::isOn) && !Copy.areDecodable(chunk.copies().stream()
+                        .filter(copy -> !numbers.contains(copy.device()) && isIn(copy) && !missesAny(copy, chunk.blocks())).toList()));
     }
 
     /// Whether the copy reaches into the area that its device has reserved for the journal since.
@@ -306,10 +319,32 @@ public final class ChunkMap {
         return set == null ? List.of(blocks) : set.outside(blocks);
     }
 
-    /// Those of the blocks that at least one of the copies does not miss. The blocks lie in one chunk.
+    /// Those of the blocks that [can be decoded][Copy#areDecodable] from the copies which do not miss them.
+    /// The blocks lie in one chunk.
     public ExtentSet heldByAny(Collection<Copy> copies, Extent blocks) {
         var held = new ExtentSet();
-        copies.forEach(copy -> held(copy, blocks).forEach(held::include));
+        var changes = new TreeMap<Long, List<Copy>>();
+        for (var copy : copies) {
+            for (var extent : held(copy, blocks)) {
+                if (copy.isFragment()) {
+                    changes.computeIfAbsent(extent.start(), _ -> new ArrayList<>()).add(copy);
+                    changes.computeIfAbsent(extent.end(), _ -> new ArrayList<>()).add(copy);
+                } else {
+                    held.include(extent);
+                }
+            }
+        }
+        var holders = new ArrayList<Copy>();
+        changes.forEach((block, fragments) -> {
+            for (var fragment : fragments) {
+                if (!holders.remove(fragment)) {
+                    holders.add(fragment);
+                }
+            }
+            if (Copy.areDecodable(holders)) {
+                held.include(new Extent(block, changes.higherKey(block) - block));
+            }
+        });
         return held;
     }
 }
