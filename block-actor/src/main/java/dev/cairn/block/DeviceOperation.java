@@ -8,10 +8,18 @@ import java.util.List;
 /// What a [DeviceCall] asks of a device. An operation refers to the caller's memory, so a message copies no bytes. `device.proto`
 /// has the same operations for a link. [BlockDevice] says what each one means.
 public sealed interface DeviceOperation {
-    record Read(long byteOffset, MemorySegment into, boolean uncached) implements DeviceOperation {}
+    record Read(long byteOffset, MemorySegment into, boolean uncached, IoPriority priority) implements DeviceOperation {
+        public Read(long byteOffset, MemorySegment into, boolean uncached) {
+            this(byteOffset, into, uncached, IoPriority.ofRead(into.byteSize(), uncached));
+        }
+    }
 
     /// @param durable a flush of the device follows within the same call
-    record Write(long byteOffset, MemorySegment from, boolean durable) implements DeviceOperation {
+    record Write(long byteOffset, MemorySegment from, boolean durable, IoPriority priority) implements DeviceOperation {
+        public Write(long byteOffset, MemorySegment from, boolean durable) {
+            this(byteOffset, from, durable, IoPriority.of(from.byteSize()));
+        }
+
         public Write(long byteOffset, MemorySegment from) {
             this(byteOffset, from, false);
         }
@@ -72,6 +80,10 @@ public sealed interface DeviceOperation {
             case Discard discard -> device.discard(discard.blocks);
             case Verify verify -> verify.compare(device);
         }
+    }
+
+    default IoPriority priority() {
+        return IoPriority.INTERACTIVE;
     }
 
     /// Whether the operation changes the contents of the device.

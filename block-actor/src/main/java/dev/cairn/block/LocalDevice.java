@@ -164,14 +164,14 @@ public final class LocalDevice implements BlockDevice {
         blocks = usedBlocks;
     }
 
-    /// Keeps the kernel from reading on behind large reads of a block device, because a striped file goes on elsewhere. The advice
+    /// Keeps the kernel from reading on behind a stream's reads of a block device, because a striped file goes on elsewhere. The advice
     /// holds for one descriptor, so small files still bring their neighbours.
     void readStreamsExactly() {
         readsStreamsExactly = stat.isBlockDevice() && writeBackFd >= 0 && Libc.adviseRandom(writeBackFd) == 0;
     }
 
-    private int fdToRead(MemorySegment into) {
-        return readsStreamsExactly && into.byteSize() >= Disk.STREAM_READ_BYTES ? writeBackFd : fd;
+    private int fdToRead(IoPriority priority) {
+        return readsStreamsExactly && priority != IoPriority.INTERACTIVE ? writeBackFd : fd;
     }
 
     /// Writes and discards fail from now on if another machine has taken the claim.
@@ -203,13 +203,27 @@ public final class LocalDevice implements BlockDevice {
         else DirectTransfer.read(offset, into, this::transferIn);
     }
 
+    @Override
+    public void serve(DeviceCall call) throws DeviceException {
+        if (readsStreamsExactly && call.operation() instanceof DeviceOperation.Read read && !read.uncached()) {
+            check("read", read.byteOffset(), read.into());
+            transferIn(read.byteOffset(), read.into(), read.priority());
+        } else {
+            call.operation().applyTo(this);
+        }
+    }
+
     /// As [#read], also outside the blocks in use: mkfs looks at the device's last bytes. Aligned, if the device is shared.
     void transferIn(long offset, MemorySegment into) throws DeviceException {
+        transferIn(offset, into, IoPriority.of(into.byteSize()));
+    }
+
+    private void transferIn(long offset, MemorySegment into, IoPriority priority) throws DeviceException {
         long wanted = into.byteSize();
         enter();
         try {
             for (long done = 0; done < wanted; ) {
-                long count = Libc.pread(fdToRead(into), done == 0 ? into : into.asSlice(done), wanted - done, offset + done);
+                long count = Libc.pread(fdToRead(priority), done == 0 ? into : into.asSlice(done), wanted - done, offset + done);
                 if (count < 0) throw failed("read", offset + done, wanted - done, (int) -count);
                 if (count == 0) throw new DeviceException("%s: read of block %d (%d bytes at %d): device ends at %d"
                         .formatted(name, offset / blockBytes, wanted, offset, offset + done));
@@ -223,7 +237,13 @@ public final class LocalDevice implements BlockDevice {
     @Override
     public void readUncached(long offset, MemorySegment into) throws DeviceException {
         check("read", offset, into);
-        if (!readDirectly(offset, into)) read(offset, into);
+        // Direct I/O refuses a part of a sector and unaligned memory, and the cache would answer in the disk's place.
+        if (DirectTransfer.isAligned(offset, into)) transferInUncached(offset, into);
+        else DirectTransfer.read(offset, into, this::transferInUncached);
+    }
+
+    private void transferInUncached(long offset, MemorySegment into) throws DeviceException {
+        if (!readDirectly(offset, into)) transferIn(offset, into);
     }
 
     /// Reads a buffered device past the page cache. False when it has no direct I/O of this size, or is not buffered.
@@ -248,7 +268,7 @@ public final class LocalDevice implements BlockDevice {
         if (shared) return false;
         enter();
         try {
-            long count = Libc.preadNoWait(fdToRead(into), into, into.byteSize(), offset);
+            long count = Libc.preadNoWait(fdToRead(IoPriority.of(into.byteSize())), into, into.byteSize(), offset);
             if (count == into.byteSize()) return true;
             // A short answer is the part in the cache, or the end of a file: the waiting read tells them apart.
             if (count >= 0 || count == -Libc.EAGAIN || count == -Libc.EOPNOTSUPP || count == -Libc.ENOSYS

@@ -11,6 +11,7 @@ import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Disk;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
+import dev.cairn.block.IoPriority;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.block.ShutOutException;
 import dev.cairn.block.UnreachableException;
@@ -195,11 +196,17 @@ public final class DeviceService implements LinkService {
             budget.give(bytes);
             throw e;
         }
+        var priority = switch (asked.getPriority()) {
+            case INTERACTIVE -> IoPriority.INTERACTIVE;
+            case STREAM -> IoPriority.STREAM;
+            case BACKGROUND -> IoPriority.BACKGROUND;
+            case BY_SIZE, UNRECOGNIZED -> asked.hasRead() ? IoPriority.ofRead(bytes, asked.getRead().getUncached()) : IoPriority.of(bytes);
+        };
         var operation = switch (asked.getBodyCase()) {
             case READ -> new DeviceOperation.Read(asked.getRead().getByteOffset(),
-                    MemorySegment.ofBuffer(success.nioBuffer(success.writerIndex(), readBytes)), asked.getRead().getUncached());
+                    MemorySegment.ofBuffer(success.nioBuffer(success.writerIndex(), readBytes)), asked.getRead().getUncached(), priority);
             case WRITE -> new DeviceOperation.Write(asked.getWrite().getByteOffset(), MemorySegment.ofBuffer(request.frame().bulk()),
-                    asked.getWrite().getDurable());
+                    asked.getWrite().getDurable(), priority);
             case DISCARD -> new DeviceOperation.Discard(Extent.of(asked.getDiscard()));
             case VERIFY -> new DeviceOperation.Verify(asked.getVerify().getRangesList());
             case FLUSH -> new DeviceOperation.Flush();

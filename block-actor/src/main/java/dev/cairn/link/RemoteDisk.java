@@ -82,7 +82,11 @@ public final class RemoteDisk extends DeviceLayer {
 
     private Piece piece(DeviceOperation operation, long mapVersion, long at) {
         int bytes = (int) Math.min(Frame.BULK_MAX, operation.bytes() - at);
-        var request = DeviceRequest.newBuilder().setMapVersion(mapVersion);
+        var request = DeviceRequest.newBuilder().setMapVersion(mapVersion).setPriority(switch (operation.priority()) {
+            case INTERACTIVE -> DeviceRequest.Priority.INTERACTIVE;
+            case STREAM -> DeviceRequest.Priority.STREAM;
+            case BACKGROUND -> DeviceRequest.Priority.BACKGROUND;
+        });
         var none = MemorySegment.NULL;
         return switch (operation) {
             case DeviceOperation.Read read -> new Piece(request.setRead(ReadBytes.newBuilder().setByteOffset(read.byteOffset() + at)

@@ -1,8 +1,10 @@
 package dev.cairn.node.member;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceCall;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.Extent;
 import java.lang.foreign.MemorySegment;
 import java.util.function.Supplier;
@@ -61,6 +63,16 @@ final class ReopenedDevice implements BlockDevice {
     @Override
     public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
         device().readUncached(byteOffset, into);
+    }
+
+    /// {@inheritDoc} The disk needs the priority of a read.
+    @Override
+    public void serve(DeviceCall call) throws DeviceException {
+        if (call.operation() instanceof DeviceOperation.Read) {
+            device().serve(call);
+        } else {
+            call.operation().applyTo(this);
+        }
     }
 
     @Override

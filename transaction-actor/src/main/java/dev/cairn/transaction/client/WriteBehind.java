@@ -32,6 +32,9 @@ final class WriteBehind extends ForwardingDevice {
     /// Fewer queued bytes, in at most so many batches, wait for more bytes or for the flush.
     private static final int LARGE_BATCH_BYTES = 256 << 10;
     private static final int OPEN_BATCHES_MAX = 8;
+    /// A stream's batches end at multiples of this. With parity up to eight blocks share a page of a disk, and Linux reads a page
+    /// before it writes a part of it.
+    private static final int ALIGNMENT_BYTES = 32 << 10;
     /// Each call looks at all batches.
     private static final int BATCHES_MAX = 256;
     /// While so many are in flight, the next batch grows. A call that waits for batches begins all of them.
@@ -53,6 +56,8 @@ final class WriteBehind extends ForwardingDevice {
         /// The replicas are written from it, so it changes only while the batch is queued.
         TransferMemory memory = TransferMemory.NONE;
         long bytes;
+        /// The batch ends at a place where a stream may be cut.
+        boolean mayLeave;
         State state = State.QUEUED;
         DeviceException failure;
 
@@ -89,39 +94,60 @@ final class WriteBehind extends ForwardingDevice {
     @Override
     public void writeBehind(long byteOffset, MemorySegment from) throws DeviceException {
         awaitOverlapping(byteOffset, from.byteSize());
-        // A full buffer slows the writer down to the device's pace, and a stalled device holds up no write to another one.
-        if (!device.isRemote() || !enqueue(byteOffset, from)) {
-            device.write(byteOffset, from);
+        long taken = device.isRemote() ? enqueue(byteOffset, from) : 0;
+        // A stalled device that fills the buffer holds up no write to another one.
+        if (taken < from.byteSize()) {
+            device.write(byteOffset + taken, from.asSlice(taken));
         }
     }
 
-    private boolean enqueue(long byteOffset, MemorySegment from) {
+    /// Returns how many bytes the buffer has taken.
+    private long enqueue(long byteOffset, MemorySegment from) {
         lock.lock();
         try {
-            if (closed || batches.size() == BATCHES_MAX || first(batch -> batch.failure != null) != null) {
-                return false;
+            long headBytes = Math.max(0, from.byteSize() - (byteOffset + from.byteSize()) % ALIGNMENT_BYTES);
+            if (closed || first(batch -> batch.failure != null) != null || !append(byteOffset, from.asSlice(0, headBytes))) {
+                return 0;
             }
-            var last = batches.peekLast();
-            // A single block may be a file's tail, which should not leave with the batch that it fills.
-            long bytesMax = from.byteSize() > blockBytes() ? BATCH_BYTES_MAX : LARGE_BATCH_BYTES - 1;
-            boolean continues = last != null && last.state == State.QUEUED && last.byteOffset + last.bytes == byteOffset
-                    && last.bytes + from.byteSize() <= bytesMax;
-            var batch = continues ? last : new Batch(lastNr + 1, byteOffset);
-            if (!reserve(batch, batch.bytes + from.byteSize())) {
-                return false;
-            }
-            batch.memory.segment().asSlice(batch.bytes).copyFrom(from);
-            batch.bytes += from.byteSize();
-            if (!continues) {
-                batches.add(batch);
-                lastNr = batch.nr;
-                isEmpty = false;
-            }
+            long taken = append(byteOffset + headBytes, from.asSlice(headBytes)) ? from.byteSize() : headBytes;
             beginDue();
-            return true;
+            return taken;
         } finally {
             lock.unlock();
         }
+    }
+
+    private Batch queuedBefore(long byteOffset) {
+        return first(batch -> batch.state == State.QUEUED && batch.byteOffset + batch.bytes == byteOffset);
+    }
+
+    /// Returns false when the buffer is full.
+    private boolean append(long byteOffset, MemorySegment piece) {
+        long bytes = piece.byteSize();
+        if (bytes == 0) {
+            return true;
+        }
+        // A single block may be a file's tail, which should not leave with the batch that it fills.
+        boolean mayLeave = (byteOffset + bytes) % ALIGNMENT_BYTES == 0 && bytes > blockBytes();
+        var before = queuedBefore(byteOffset);
+        boolean continues = before != null && (byteOffset % ALIGNMENT_BYTES != 0
+                || (mayLeave ? before.bytes + bytes <= BATCH_BYTES_MAX : before.bytes < LARGE_BATCH_BYTES));
+        var batch = continues ? before : new Batch(lastNr + 1, byteOffset);
+        if (batches.size() == BATCHES_MAX || !reserve(batch, batch.bytes + bytes)) {
+            return false;
+        }
+        batch.memory.segment().asSlice(batch.bytes).copyFrom(piece);
+        batch.bytes += bytes;
+        batch.mayLeave = mayLeave;
+        if (!continues) {
+            batches.add(batch);
+            lastNr = batch.nr;
+            isEmpty = false;
+            if (before != null) {
+                before.mayLeave = true;
+            }
+        }
+        return true;
     }
 
     /// Returns false when the buffer is full.
@@ -156,12 +182,13 @@ final class WriteBehind extends ForwardingDevice {
 
     private void beginDue() {
         while (!closed && running < RUNNING_MAX) {
-            var next = first(batch -> batch.state == State.QUEUED);
-            long queuedBytes = 0;
+            long readyBytes = 0;
             for (var batch : batches) {
-                queuedBytes += batch.state == State.QUEUED ? batch.bytes : 0;
+                readyBytes += batch.state == State.QUEUED && batch.mayLeave ? batch.bytes : 0;
             }
-            if (next == null || (queuedBytes < LARGE_BATCH_BYTES && next.nr > lastNr - OPEN_BATCHES_MAX)) {
+            boolean enough = readyBytes >= LARGE_BATCH_BYTES;
+            var next = first(batch -> batch.state == State.QUEUED && ((enough && batch.mayLeave) || batch.nr <= lastNr - OPEN_BATCHES_MAX));
+            if (next == null) {
                 return;
             }
             begin(next, false);

@@ -125,6 +125,22 @@ class WriteBehindTest {
     }
 
     @Test
+    void the_batches_of_two_streams_end_at_multiples_of_eight_blocks_whatever_the_size_of_their_writes() throws Exception {
+        for (int count : new int[] {1, 3, 13, 65, 255}) {
+            var sent = new ArrayList<DeviceOperation.Write>();
+            var buffer = new WriteBehind(new Remote(disk), (write, _) -> {
+                sent.add(write);
+                return CompletableFuture.completedFuture(null);
+            });
+            for (long block = 5; block < 1000; block += count) {
+                buffer.writeBehind(block * BLOCK, blocks(count, 7));
+                buffer.writeBehind((block + 4001) * BLOCK, blocks(count, 8));
+            }
+            assertThat(sent).hasSizeBetween(8, 40).allMatch(write -> (write.byteOffset() + write.bytes()) % (8 * BLOCK) == 0);
+        }
+    }
+
+    @Test
     void a_local_device_is_written_at_once() throws Exception {
         over(disk, Runnable::run).writeBehind(0, blocks(1, 7));
         assertHas(disk, 0, 1, 7);
