@@ -5,6 +5,8 @@ import dev.cairn.block.Extent;
 import dev.cairn.proto.SpaceReport;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.LongToIntFunction;
+import java.util.stream.LongStream;
 
 /// The blocks that the [Allocator] has supplied to a mount's transactions. Operations take them from here, on the coordinator's thread.
 ///
@@ -36,6 +38,9 @@ public final class MountShare {
     private final ExtentSet data = new ExtentSet();
     /// In hand as well, for the files that it lies beside.
     private final RoomAhead roomAhead = new RoomAhead();
+    /// In hand as well, and taken last. With parity they share a sector with blocks that may be committed, which a torn write of
+    /// that sector would endanger.
+    private final ExtentSet slack = new ExtentSet();
     private final ExtentSet dataReserved = new ExtentSet();
     private final ExtentSet dataReferred = new ExtentSet();
     private SpaceTerms terms = SpaceTerms.NONE;
@@ -54,19 +59,23 @@ public final class MountShare {
     /// The commit under way returns so many blocks, which the server's last report does not count as free yet.
     private long metadataReturning, dataReturning;
     private final Stripes stripes;
+    private final LongToIntFunction sectorBlocks;
 
     /// For one data device.
     public MountShare() {
-        this(new Stripes(_ -> null));
+        this(new Stripes(_ -> null), _ -> 1);
     }
 
-    public MountShare(Stripes stripes) {
+    /// @param sectorBlocks how many blocks share the sectors of a data block
+    public MountShare(Stripes stripes, LongToIntFunction sectorBlocks) {
+        this.sectorBlocks = sectorBlocks;
         this.stripes = stripes;
     }
 
     public void take(AllocatorEffect.Supply supply) {
         supply.metadata().forEach(metadata::add);
         supply.data().forEach(data::add);
+        supply.data().forEach(this::updateSlack);
         terms = supply.terms();
         toldLow = false;
         if (supply.answersCommit()) dataInCommit = metadataReturning = dataReturning = 0;
@@ -103,12 +112,14 @@ public final class MountShare {
     /// For a file that has more to come, up to `room` blocks behind them, and when they are in a new place up to `lead` before them,
     /// are kept from other files as long as there is enough for these.
     public Extent reserveData(long count, long goal, long lead, long room) {
+        goal = pastSlack(goal);
         if (lead > 0 && lead + room <= roomMax()) return reserveWithRoom(count, goal, lead, room);
         if (room >= Stripes.BLOCKS && goal > 0 && roomMax() >= 2 * Stripes.BLOCKS && stripes.applyAt(goal - 1)) {
             if (roomAhead.has(goal)) return reserveWithRoom(count, goal, 0, 0);
-            long start = stripes.next(data);
-            // A stripe ends where readers may change the copy. A larger preallocation makes it longer.
-            long length = Math.max(Stripes.BLOCKS, Math.min(room, roomMax()) / 2);
+            long start = roundUp(stripes.next(data));
+            // A stripe ends where readers may change the copy. A larger preallocation makes it longer, and so do fragments.
+            long lengthMin = Math.clamp(roomMax() / 4, Stripes.BLOCKS, Stripes.BLOCKS * sectorBlocks.applyAsInt(start));
+            long length = Math.max(lengthMin, Math.min(room, roomMax()) / 2);
             long end = (start + length + Stripes.BLOCKS / 2) / Stripes.BLOCKS * Stripes.BLOCKS;
             if (start > 0) return reserveWithRoom(count, start, 0, Math.max(0, end - start - count));
         }
@@ -120,8 +131,11 @@ public final class MountShare {
     /// overwrites reach the device as one stream.
     public Extent reserveReplacement(long count, long goal) {
         if (data.isEmpty()) roomAhead.giveAll(data::add);
-        var extent = goal > 0 && data.contains(goal, count) ? data.takeUpTo(count, goal) : data.takeFit(count, nextReplacement);
-        if (extent == null) extent = data.takeUpTo(count, 0);
+        goal = pastSlack(goal);
+        // With parity a stream's last block moves after each commit, and stays in the stream's room.
+        var extent = goal > 0 && sectorBlocks.applyAsInt(goal) > 1 ? roomAhead.take(count, goal) : null;
+        if (extent == null) extent = data.takeFit(count, goal > 0 && data.contains(goal, count) ? goal : nextReplacement);
+        if (extent == null) extent = (data.isEmpty() ? slack : data).takeUpTo(count, 0);
         if (extent == null) return null;
         dataReserved.add(extent);
         nextReplacement = extent.end();
@@ -153,6 +167,7 @@ public final class MountShare {
             roomAhead.giveAll(data::add);
             return reserveWithRoom(count, goal, 0, 0);
         }
+        if (extent == null) extent = slack.takeUpTo(count, goal);
         if (extent == null) return null;
         dataReserved.add(extent);
         if (extent.count() == count && room > 0) keepRoom(extent.end(), room);
@@ -164,7 +179,7 @@ public final class MountShare {
         if (!goesOn && lead + room > 0) {
             // A long stream goes far away from the others, where it need not look for a place so soon again.
             long all = lead + count + room;
-            var whole = goal > 0 && all >= STREAM_ROOM ? data.takeApart(all, STREAM_ROOM) : null;
+            var whole = goal > 0 && all >= STREAM_ROOM ? takeApart(all) : null;
             if (whole == null) whole = data.takeFit(all, goal);
             if (whole != null) {
                 if (lead > 0) keep(new Extent(whole.start(), lead));
@@ -173,7 +188,7 @@ public final class MountShare {
             }
         }
         Extent extent = null;
-        if (!goesOn && goal > 0 && count >= STREAM_BLOCKS) extent = data.takeApart(count, STREAM_ROOM);
+        if (!goesOn && goal > 0 && count >= STREAM_BLOCKS) extent = takeApart(count);
         // The first place that holds `count` blocks may be a fragment, where the stream could not go on.
         if (extent == null && !goesOn && room > 0) {
             var longest = data.takeUpTo(count + room, goal);
@@ -182,6 +197,49 @@ public final class MountShare {
             return new Extent(longest.start(), count);
         }
         return extent != null ? extent : data.takeUpTo(count, goal);
+    }
+
+    private Extent takeApart(long count) {
+        var middle = data.takeApart(count, STREAM_ROOM);
+        if (middle == null) return null;
+        data.add(middle);
+        return data.takeFit(count, roundUp(middle.start()));
+    }
+
+    /// The first block from this one on that begins a sector.
+    private long roundUp(long block) {
+        return block + Math.floorMod(-block, sectorBlocks.applyAsInt(block));
+    }
+
+    /// A file whose last sector is committed goes on in the next one.
+    private long pastSlack(long goal) {
+        long next = goal == 0 ? 0 : roundUp(goal);
+        return next == goal || data.overlaps(goal, 1) || roomAhead.has(goal) ? goal : next;
+    }
+
+    /// Sorts the free blocks in the sectors at both ends of an extent that has come or gone.
+    private void updateSlack(Extent extent) {
+        updateSlack(extent.start());
+        updateSlack(extent.end() - 1);
+    }
+
+    private void updateSlack(long block) {
+        int count = sectorBlocks.applyAsInt(block);
+        if (count == 1) return;
+        var sector = new Extent(block - block % count, count);
+        if (LongStream.range(sector.start(), sector.end()).allMatch(this::isUncommitted)) {
+            slack.removeWithin(sector).forEach(data::add);
+            return;
+        }
+        data.removeWithin(sector).forEach(slack::add);
+        for (long at = sector.start(); at < sector.end(); at++) {
+            if (roomAhead.take(1, at) != null) slack.add(at, 1);
+        }
+    }
+
+    private boolean isUncommitted(long block) {
+        return data.overlaps(block, 1) || slack.overlaps(block, 1) || dataReserved.overlaps(block, 1) || dataReferred.overlaps(block, 1)
+                || roomAhead.has(block);
     }
 
     private void keepRoom(long from, long room) {
@@ -195,6 +253,7 @@ public final class MountShare {
     public void returnData(Extent reserved) {
         dataReserved.remove(reserved);
         data.add(reserved);
+        updateSlack(reserved);
     }
 
     /// Items of the open transaction refer to the blocks from now on.
@@ -206,31 +265,38 @@ public final class MountShare {
     /// For `CommitLog.data_returned` of the transaction that is being frozen: fragments, and what the allocator has recalled, in a
     /// bounded number of extents. Out of this mount's hands from now on.
     public List<Extent> takeDataSurplus() {
-        long surplus = Math.max(0, data.blocks() - dataKept);
+        long surplus = Math.max(0, returnableBlocks() - dataKept);
         var taken = new ArrayList<Extent>();
+        if (exchanging || (terms.serverHasLong() && slack.blocks() > Math.min(EXTENTS_KEPT, data.blocks() / 8))) {
+            takeSpare(slack, slack.toList(), taken);
+        }
         if (exchanging) takeShorterThan(LONG_BLOCKS, taken);
         else if (!terms.dataLow() && data.extents() > EXTENTS_KEPT) takeShorterThan(FRAGMENT_BLOCKS, taken);
-        for (var blocks : unwanted) takeSpare(data.within(blocks.start(), blocks.end(), EXTENTS_KEPT), taken);
+        for (var blocks : unwanted) takeSpare(data, data.within(blocks.start(), blocks.end(), EXTENTS_KEPT), taken);
         unwanted = List.of();
         exchanging = false;
         dataKept = Long.MAX_VALUE;
-        for (var fragment : taken) surplus -= fragment.count();
-        if (surplus > 0) taken.addAll(data.take(surplus, SURPLUS_EXTENTS_MAX - taken.size()));
+        for (var set : List.of(slack, data)) taken.addAll(set.take(surplus - Extent.blocks(taken), SURPLUS_EXTENTS_MAX - taken.size()));
+        taken.forEach(this::updateSlack);
         dataReturning += Extent.blocks(taken);
         return taken;
     }
 
     /// Fragments would keep the share above its low mark, and large files would be made of them. The server grants them last.
     private void takeShorterThan(int blocks, List<Extent> taken) {
-        takeSpare(data.toList().stream().filter(extent -> extent.count() < blocks).toList(), taken);
+        takeSpare(data, data.toList().stream().filter(extent -> extent.count() < blocks).toList(), taken);
     }
 
-    private void takeSpare(List<Extent> extents, List<Extent> taken) {
+    private long returnableBlocks() {
+        return data.blocks() + slack.blocks();
+    }
+
+    private void takeSpare(ExtentSet from, List<Extent> extents, List<Extent> taken) {
         for (var extent : extents) {
-            long spare = data.blocks() - terms.overwriteReserve();
+            long spare = returnableBlocks() - terms.overwriteReserve();
             if (taken.size() == SURPLUS_EXTENTS_MAX / 2 || spare <= 0) break;
             taken.add(new Extent(extent.start(), Math.min(extent.count(), spare)));
-            data.remove(taken.getLast());
+            from.remove(taken.getLast());
         }
     }
 
@@ -245,13 +311,16 @@ public final class MountShare {
     /// A large write or a stream rather waits for long extents than takes fragments: for those that are being discarded, or for a commit
     /// that exchanges the fragments at the server. Null when it need not wait, or would gain nothing.
     public Shortage avoidFragments(long wanted, long goal) {
-        long run = Math.min(wanted, LONG_BLOCKS);
+        // Even a small write waits rather than take slack.
+        boolean onlySlack = !slack.isEmpty() && slack.blocks() == dataBlocks();
+        long run = Math.clamp(wanted, onlySlack ? FRAGMENT_BLOCKS : 0, LONG_BLOCKS);
+        goal = pastSlack(goal);
         if (run < FRAGMENT_BLOCKS || data.longestRun() >= run || goal > 0 && (roomAhead.has(goal) || data.overlaps(goal, 1))) return null;
         // Files that were closed long ago may still have room.
         if (data.longestRun() < FRAGMENT_BLOCKS) roomAhead.giveAll(data::add);
         if (data.longestRun() >= run) return null;
         if (terms.discardingRun() >= run) return Shortage.AWAIT_DISCARD;
-        exchanging = terms.serverHasLong() && data.blocks() >= terms.overwriteReserve() + FRAGMENT_BLOCKS;
+        exchanging = terms.serverHasLong() && returnableBlocks() >= terms.overwriteReserve() + FRAGMENT_BLOCKS;
         return exchanging ? Shortage.AWAIT_COMMIT : null;
     }
 
@@ -270,12 +339,14 @@ public final class MountShare {
     /// For `CommitLog.data_allocated` of the transaction that is being frozen.
     public List<Extent> takeReferred() {
         dataInCommit += dataReferred.blocks();
-        return dataReferred.takeLowest(Long.MAX_VALUE);
+        var referred = dataReferred.takeLowest(Long.MAX_VALUE);
+        referred.forEach(this::updateSlack);
+        return referred;
     }
 
     /// Whether a commit would give recalled blocks back.
     public boolean hasSurplus() {
-        return data.blocks() > dataKept || metadata.blocks() > metadataKept;
+        return returnableBlocks() > dataKept || metadata.blocks() > metadataKept;
     }
 
     // ---- metadata
@@ -311,7 +382,7 @@ public final class MountShare {
     }
 
     public long dataBlocks() {
-        return data.blocks() + roomAhead.blocks();
+        return returnableBlocks() + roomAhead.blocks();
     }
 
     /// How many extents the commit of the open transaction will name.

@@ -36,6 +36,34 @@ class MountShareTest {
         assertThat(takeAllData(share)).containsExactly(new Extent(10_000, 500));
     }
 
+    @ParameterizedTest
+    @ValueSource(ints = {2, 4, 8})
+    void with_parity_sectors_with_committed_blocks_are_used_last_and_no_block_is_lost(int k) {
+        var share = new MountShare(new Stripes(_ -> null), _ -> k);
+        supply(share, new Extent(1001, 20_000));
+        var committed = new ExtentSet(List.of(new Extent(0, 1001), new Extent(21_001, 99)));
+        var free = new ExtentSet(List.of(new Extent(1001, 20_000)));
+        var random = new SplittableRandom(k);
+        long[] goals = new long[3];
+        while (!free.isEmpty()) {
+            int file = random.nextInt(goals.length);
+            int count = random.nextInt(1, 20);
+            var got = file == 0 ? share.reserveReplacement(count, goals[file]) : share.reserveData(count, goals[file], 0, 150L * file);
+            if (committed.overlaps(got.start() / k * k, k) || committed.overlaps((got.end() - 1) / k * k, k)) {
+                assertThat(free.longestRun()).as("room elsewhere").isLessThan(2L * k - 1);
+            }
+            if (random.nextInt(10) == 0) {
+                share.returnData(got);
+                continue;
+            }
+            share.referData(got);
+            free.remove(got);
+            goals[file] = got.end();
+            if (random.nextBoolean()) share.takeReferred().forEach(committed::add);
+            assertThat(share.dataBlocks()).isEqualTo(free.blocks());
+        }
+    }
+
     @Test
     void a_rolled_back_attempt_leaves_the_share_as_it_was() {
         var share = new MountShare();

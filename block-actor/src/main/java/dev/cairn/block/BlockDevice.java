@@ -51,6 +51,16 @@ public interface BlockDevice extends AutoCloseable {
 
     void write(long byteOffset, MemorySegment from) throws DeviceException;
 
+    /// How many blocks share each sector of the disks at this offset: k with parity, and otherwise 1. The call does no I/O.
+    default int sectorBlocks(long byteOffset) {
+        return 1;
+    }
+
+    /// Whether [#write] would now take a part of the block at this offset, or throw [PartialBlockException]. The call does no I/O.
+    default boolean acceptsPartialWrite(long byteOffset) {
+        return sectorBlocks(byteOffset) == 1;
+    }
+
     /// As [#write], but the bytes may still be on their way when it returns, and a failure may be left to the next flush. Only for
     /// blocks that nobody else can get before that flush.
     default void writeBehind(long byteOffset, MemorySegment from) throws DeviceException {

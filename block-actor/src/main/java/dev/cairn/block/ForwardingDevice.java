@@ -61,6 +61,16 @@ public abstract class ForwardingDevice implements BlockDevice {
     }
 
     @Override
+    public int sectorBlocks(long byteOffset) {
+        return device.sectorBlocks(byteOffset);
+    }
+
+    @Override
+    public boolean acceptsPartialWrite(long byteOffset) {
+        return device.acceptsPartialWrite(byteOffset);
+    }
+
+    @Override
     public void flush() throws DeviceException {
         device.flush();
     }

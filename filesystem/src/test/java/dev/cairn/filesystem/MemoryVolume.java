@@ -432,6 +432,16 @@ public final class MemoryVolume {
         }
 
         @Override
+        public boolean mayAppendTo(long block) {
+            return device.acceptsPartialWrite(block * device.blockBytes());
+        }
+
+        @Override
+        public boolean avoidsWriteTo(long byteOffset, long bytes) {
+            return false;
+        }
+
+        @Override
         public void cut(long ino) {
             cutFiles.add(ino);
         }

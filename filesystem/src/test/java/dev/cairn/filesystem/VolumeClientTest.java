@@ -2,11 +2,13 @@ package dev.cairn.filesystem;
 
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
+import dev.cairn.block.PartialBlockException;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.client.VolumeClient.Written;
 import dev.cairn.filesystem.client.WriteCaller;
@@ -55,6 +57,10 @@ class VolumeClientTest {
     }
 
     private Written write(int value, boolean accepted) throws DeviceException {
+        return write(0, BYTES, value, accepted);
+    }
+
+    private Written write(long offset, int bytes, int value, boolean accepted) throws DeviceException {
         var plan = new DataPlan();
         var caller = new WriteCaller() {
             @Override
@@ -72,7 +78,7 @@ class VolumeClientTest {
                 return filled(value);
             }
         };
-        return client.write(OperationKind.PLAN_WRITE, plan, tx -> Writes.plan(tx, ino, 0, BYTES, plan, Preallocation.DEFAULT), null,
+        return client.write(OperationKind.PLAN_WRITE, plan, tx -> Writes.plan(tx, ino, offset, bytes, plan, Preallocation.DEFAULT), null,
                 caller);
     }
 
@@ -103,6 +109,34 @@ class VolumeClientTest {
 
         assertArrayEquals(filled(1).toArray(ValueLayout.JAVA_BYTE), read());
         assertEquals(blocks, volume.blocksInUse());
+        assertEquals(0, volume.pins);
+    }
+
+    @Test
+    void an_append_whose_block_gets_fragments_after_the_plan_is_planned_again_and_moves_the_block() throws DeviceException {
+        assertEquals(Written.DONE, write(0, 100, 1, true));
+        volume.device = new ForwardingDevice(volume.device) {
+            private long convertedBlock = -1;
+
+            @Override
+            public boolean acceptsPartialWrite(long byteOffset) {
+                return convertedBlock < 0;
+            }
+
+            @Override
+            public void write(long byteOffset, MemorySegment from) throws DeviceException {
+                if (from.byteSize() % blockBytes() != 0) {
+                    convertedBlock = byteOffset / blockBytes();
+                    throw new PartialBlockException("the chunk has fragments by now");
+                }
+                assertNotEquals(convertedBlock, byteOffset / blockBytes());
+                super.write(byteOffset, from);
+            }
+        };
+        assertEquals(Written.AGAIN, write(100, BYTES - 100, 1, true));
+        assertEquals(Written.DONE, write(100, BYTES - 100, 1, true));
+
+        assertArrayEquals(filled(1).toArray(ValueLayout.JAVA_BYTE), read());
         assertEquals(0, volume.pins);
     }
 

@@ -111,6 +111,12 @@ public interface Tx extends ReadTx {
     /// What an attempt throws when it cannot get on with the blocks that it got: [NotReady] when more will come, else ENOSPC.
     RuntimeException lackOfData();
 
+    /// Whether bytes may be added to a data block in its place. With parity that ends when the block leaves the mount's buffer.
+    boolean mayAppendTo(long block);
+
+    /// Whether these bytes of the data space cover only a part of a sector that blocks share, while the volume has room elsewhere.
+    boolean avoidsWriteTo(long byteOffset, long bytes);
+
     /// Notes that a file has become shorter, for [#hasUncommittedCut].
     void cut(long ino);
 

@@ -1,6 +1,7 @@
 package dev.cairn.filesystem.client;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.PartialBlockException;
 import dev.cairn.chunks.MountChunks;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataIo;
@@ -133,6 +134,9 @@ public final class VolumeClient implements Submitter {
             DataIo.write(plan, caller.contents(plan));
             finished = caller.run(OperationKind.FINISH_WRITE, plan, tx -> Writes.finish(tx, plan, Time.now(), killPriv));
             return finished == Outcome.DONE ? Written.DONE : Written.AGAIN;
+        } catch (PartialBlockException _) {
+            // Since the plan, the last block has left the buffer, or its chunk has got fragments.
+            return Written.AGAIN;
         } finally {
             if (finished == null) {
                 abandon(plan);

@@ -88,6 +88,7 @@ public final class DataIo {
     /// Writes the first [DataPlan#bytes] bytes of `from` (null for a plan of zeros). When it throws, abandon the plan: the file is as
     /// it was.
     /// @throws ChecksumException when the write has to keep a part of a damaged block
+    /// @throws dev.cairn.block.PartialBlockException when an append has to be planned again
     public static void write(DataPlan plan, MemorySegment from) throws DeviceException {
         for (var piece : plan.pieces) {
             var blocks = piece.blocks;
@@ -150,7 +151,10 @@ public final class DataIo {
     /// Writes the bytes that the one block of a read should have over the damaged ones. The plan's pin keeps the block the file's.
     public static void restore(DataPlan read, MemorySegment block) throws DeviceException {
         if (!Scrubbing.proves(read, block)) throw new DeviceException("the bytes do not match the block's checksum");
-        read.device().write(read.stored.getFirst().place() * BLOCK, block.asSlice(0, Checksums.writtenBytes(read.sums[0])));
+        long byteOffset = read.stored.getFirst().place() * BLOCK;
+        // Where the device allows appends, one may be under way behind these bytes.
+        int bytes = read.device().acceptsPartialWrite(byteOffset) ? Checksums.writtenBytes(read.sums[0]) : BLOCK;
+        read.device().write(byteOffset, block.asSlice(0, bytes));
     }
 
     /// Puts the plan's bytes into the block that begins at `start` of the file. Returns where they end in it; 0 when it has none.

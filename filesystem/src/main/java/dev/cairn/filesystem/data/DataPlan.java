@@ -27,7 +27,7 @@ public final class DataPlan {
     enum Target {
         /// Reserved blocks, in place of a hole.
         NEW,
-        /// Reserved blocks, in place of online or offline ones.
+        /// Reserved blocks, in place of online, offline or preallocated ones.
         REPLACEMENT,
         /// The file's own blocks, which fallocate has reserved.
         UNWRITTEN,

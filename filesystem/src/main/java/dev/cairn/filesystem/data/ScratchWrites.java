@@ -1,5 +1,6 @@
 package dev.cairn.filesystem.data;
 
+import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.Extents;
@@ -34,6 +35,12 @@ public final class ScratchWrites {
         tx.lockInode(ino, LockMode.WRITE);
         var mapping = Extents.at(tx, Inodes.loadRegular(tx, ino), offset / BLOCK);
         return mapping != null && mapping.online() ? mapping.slice(offset / BLOCK, offset / BLOCK + 1) : null;
+    }
+
+    /// Where an append would begin.
+    public static long end(Tx tx, long ino) {
+        tx.lockInode(ino, LockMode.WRITE);
+        return Inodes.loadRegular(tx, ino).size;
     }
 
     /// As [Writes#plan], up to the end of `block`. AGAIN also when the file has another block there by now.
@@ -83,7 +90,8 @@ public final class ScratchWrites {
     public static void copyBack(DataPlan plan, Mapping block) throws DeviceException {
         try (var arena = Arena.ofConfined()) {
             var bytes = arena.allocate(BLOCK, BLOCK);
-            plan.device().read(plan.stored.getFirst().place() * BLOCK, bytes);
+            plan.device().readChecked(new CheckedRead(plan.stored.getFirst().place() * BLOCK, bytes, false,
+                    (_, found) -> Scrubbing.matches(found, plan.sums)));
             plan.device().write(block.place() * BLOCK, bytes);
         }
     }

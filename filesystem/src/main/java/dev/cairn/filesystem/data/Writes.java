@@ -29,6 +29,9 @@ import dev.cairn.transaction.Tx;
 ///
 /// A write never changes a byte that a committed state refers to ([Target]). The finish changes extents, checksums and data_version
 /// in one operation, so after a crash the write is there with its version, or not at all.
+///
+/// With parity, a block that has reached the disks does not change at all. A torn append would leave old and new fragments, which
+/// decode to neither version once a disk dies.
 public final class Writes {
     /// Instead of an offset.
     private static final long AT_END = -1;
@@ -130,15 +133,19 @@ public final class Writes {
     }
 
     private static void replaceBlock(Tx tx, DataPlan plan, Edge edge) {
+        plan.pieces.add(replacement(tx, edge.block(), 0));
+        plan.edges.add(edge);
+    }
+
+    private static Piece replacement(Tx tx, long block, long goal) {
         if (!tx.maySplitExtent()) {
             throw ENOSPC.failure();
         }
-        var place = tx.reserveReplacement(1, 0);
+        var place = tx.reserveReplacement(1, goal);
         if (place == null) {
             throw tx.lackOfData();
         }
-        plan.edges.add(edge);
-        plan.pieces.add(new Piece(Target.REPLACEMENT, edge.block(), 1, place.start()));
+        return new Piece(Target.REPLACEMENT, block, 1, place.start());
     }
 
     /// A partly written block needs its old contents. So does the last block when the write begins behind it: zeros follow its end.
@@ -191,7 +198,8 @@ public final class Writes {
             var head = edge(tx, inode, from);
             plan.edges.add(head);
             if (appends(tx, inode, head, plan.offset)) {
-                plan.pieces.add(new Piece(Target.TAIL, from++, 1, head.place()));
+                plan.pieces.add(tail(tx, head));
+                from++;
             }
         }
         long end = Extents.blocks(plan.end());
@@ -205,6 +213,12 @@ public final class Writes {
         }
         Usage.requireRoom(tx, inode, plan.newBlocks());
         plan.pin(tx.pinData(plan.itemsOfFinish()));
+    }
+
+    /// The place for a block that gets an append. One that has to move goes where the file would have gone on.
+    private static Piece tail(Tx tx, Edge head) {
+        return tx.mayAppendTo(head.place()) ? new Piece(Target.TAIL, head.block(), 1, head.place())
+                : replacement(tx, head.block(), head.place() + 1);
     }
 
     /// Returns the block up to which there is a place.
@@ -221,6 +235,9 @@ public final class Writes {
         if (mapping != null && mapping.first() < from && mapping.mapped()) {
             before = mapping.slice(mapping.first(), from);
         }
+        if (from > plan.offset / BLOCK && plan.pieces.getLast().isReserved()) {
+            before = plan.pieces.getLast().blocks;
+        }
         long at = from;
         long online = inode.onlineBlocks;
         while (at < end && plan.extentsTouched < PIECES_PER_PLAN) {
@@ -235,7 +252,7 @@ public final class Writes {
             }
             while (at < partEnd) {
                 var wish = preallocation.of(online, before, at, partEnd, old == null ? mapping : null);
-                var piece = plan.pieces.size() < PIECES_PER_PLAN ? piece(tx, old, at, partEnd - at, wish) : null;
+                var piece = plan.pieces.size() < PIECES_PER_PLAN ? piece(tx, plan, old, at, partEnd - at, wish) : null;
                 if (piece == null) {
                     return at;
                 }
@@ -249,13 +266,17 @@ public final class Writes {
     }
 
     /// A place for up to `count` blocks that are a hole (`old` is null) or of the same kind as `old`. Null when there is no space.
-    private static Piece piece(Tx tx, Mapping old, long first, long count, Preallocation.Wish wish) {
+    private static Piece piece(Tx tx, DataPlan plan, Mapping old, long first, long count, Preallocation.Wish wish) {
         boolean grows = old == null || old.offline();
         if (grows ? tx.metadataLow() : !tx.maySplitExtent()) {
             return null;
         }
         if (!grows && old.unwritten()) {
-            return new Piece(Target.UNWRITTEN, first, count, old.physicalAt(first));
+            // Only reserved blocks can wait in the buffer for the rest of their sector, and for the next append.
+            long bytes = Math.min(count * BLOCK, plan.end() - first * BLOCK);
+            var fresh = tx.avoidsWriteTo(old.physicalAt(first) * BLOCK, bytes) ? FileData.reserve(tx, count, wish) : null;
+            return fresh == null ? new Piece(Target.UNWRITTEN, first, count, old.physicalAt(first))
+                    : new Piece(Target.REPLACEMENT, first, fresh.count(), fresh.start());
         }
         var place = grows ? FileData.reserve(tx, count, wish) : tx.reserveReplacement(count, wish.goal());
         return place == null ? null : new Piece(old == null ? Target.NEW : Target.REPLACEMENT, first, place.count(), place.start());

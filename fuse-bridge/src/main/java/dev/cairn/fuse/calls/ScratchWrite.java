@@ -6,6 +6,7 @@ import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.ScratchWrites;
 import dev.cairn.filesystem.data.SharedBlocks;
+import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.transaction.Errno;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -26,6 +27,15 @@ final class ScratchWrite {
 
     /// Has `writing` go on at `offset`, for one block at most. ENOSPC unless that is an overwrite whose old contents no snapshot has.
     void write(Writing writing, long offset, long bytes) {
+        write(writing, offset, bytes, false);
+    }
+
+    /// The same at the file's end: with parity, an append overwrites the last block.
+    void append(Writing writing, long bytes) {
+        write(writing, request.run(OperationKind.PLAN_WRITE, tx -> ScratchWrites.end(tx, ino)), bytes, true);
+    }
+
+    private void write(Writing writing, long offset, long bytes, boolean atEnd) {
         var block = request.run(OperationKind.PLAN_WRITE,
                 tx -> tx.space().getSnapshotCount() == 0 ? null : ScratchWrites.onlineBlock(tx, ino, offset));
         if (block == null) throw Errno.ENOSPC.failure();
@@ -34,7 +44,8 @@ final class ScratchWrite {
         if (shared != null && shared.online()) throw Errno.ENOSPC.failure();
         boolean parks = shared != null;
         try {
-            writing.step((tx, plan) -> ScratchWrites.plan(tx, ino, offset, bytes, block, parks, plan));
+            writing.step((tx, plan) -> atEnd && ScratchWrites.end(tx, ino) != offset ? Outcome.AGAIN
+                    : ScratchWrites.plan(tx, ino, offset, bytes, block, parks, plan));
             if (parks) returnTo(block);
         } finally {
             if (parks) abandon(block);

@@ -53,8 +53,9 @@ final class Writing implements WriteCaller {
             try {
                 if (!step(this::plan)) return;
             } catch (Errno.Failure e) {
-                if (e.errno() != Errno.ENOSPC || mode != Mode.AT_OFFSET) throw e;
-                new ScratchWrite(request, ino).write(this, offset + written, bytes - written);
+                if (e.errno() != Errno.ENOSPC || zeros) throw e;
+                if (mode == Mode.AT_END) new ScratchWrite(request, ino).append(this, bytes - written);
+                else new ScratchWrite(request, ino).write(this, offset + written, bytes - written);
             }
         }
     }

@@ -37,6 +37,8 @@ final class WriteBehind extends ForwardingDevice {
     private static final int ALIGNMENT_BYTES = 32 << 10;
     /// Each call looks at all batches.
     private static final int BATCHES_MAX = 256;
+    /// With parity, a file's last block has to move if it gets an append after it has left. So the ends of so many streams stay.
+    private static final int HELD_BATCHES_MAX = BATCHES_MAX / 2;
     /// While so many are in flight, the next batch grows. A call that waits for batches begins all of them.
     private static final int RUNNING_MAX = 4;
     /// A batch gets room for so many times its bytes.
@@ -58,6 +60,7 @@ final class WriteBehind extends ForwardingDevice {
         long bytes;
         /// The batch ends at a place where a stream may be cut.
         boolean mayLeave;
+        boolean hasParity;
         State state = State.QUEUED;
         DeviceException failure;
 
@@ -68,6 +71,10 @@ final class WriteBehind extends ForwardingDevice {
 
         boolean overlaps(long otherOffset, long otherBytes) {
             return byteOffset < otherOffset + otherBytes && otherOffset < byteOffset + bytes;
+        }
+
+        boolean isHeld() {
+            return state == State.QUEUED && hasParity && !mayLeave;
         }
 
         long capacityBytes() {
@@ -117,6 +124,11 @@ final class WriteBehind extends ForwardingDevice {
         }
     }
 
+    /// Then each stream holds back only its end.
+    private boolean holdsMany() {
+        return batches.size() > OPEN_BATCHES_MAX && batches.stream().filter(Batch::isHeld).count() > OPEN_BATCHES_MAX;
+    }
+
     private Batch queuedBefore(long byteOffset) {
         return first(batch -> batch.state == State.QUEUED && batch.byteOffset + batch.bytes == byteOffset);
     }
@@ -131,7 +143,7 @@ final class WriteBehind extends ForwardingDevice {
         boolean mayLeave = (byteOffset + bytes) % ALIGNMENT_BYTES == 0 && bytes > blockBytes();
         var before = queuedBefore(byteOffset);
         boolean continues = before != null && (byteOffset % ALIGNMENT_BYTES != 0
-                || (mayLeave ? before.bytes + bytes <= BATCH_BYTES_MAX : before.bytes < LARGE_BATCH_BYTES));
+                || (mayLeave ? before.bytes + bytes <= BATCH_BYTES_MAX : before.bytes < LARGE_BATCH_BYTES && !holdsMany()));
         var batch = continues ? before : new Batch(lastNr + 1, byteOffset);
         if (batches.size() == BATCHES_MAX || !reserve(batch, batch.bytes + bytes)) {
             return false;
@@ -140,6 +152,7 @@ final class WriteBehind extends ForwardingDevice {
         batch.bytes += bytes;
         batch.mayLeave = mayLeave;
         if (!continues) {
+            batch.hasParity = device.sectorBlocks(byteOffset) > 1;
             batches.add(batch);
             lastNr = batch.nr;
             isEmpty = false;
@@ -183,11 +196,15 @@ final class WriteBehind extends ForwardingDevice {
     private void beginDue() {
         while (!closed && running < RUNNING_MAX) {
             long readyBytes = 0;
+            long heldBytes = 0;
             for (var batch : batches) {
                 readyBytes += batch.state == State.QUEUED && batch.mayLeave ? batch.bytes : 0;
+                heldBytes += batch.isHeld() ? batch.capacityBytes() : 0;
             }
             boolean enough = readyBytes >= LARGE_BATCH_BYTES;
-            var next = first(batch -> batch.state == State.QUEUED && ((enough && batch.mayLeave) || batch.nr <= lastNr - OPEN_BATCHES_MAX));
+            boolean crowded = heldBytes > BUFFER_BYTES / 2 || batches.size() > HELD_BATCHES_MAX;
+            var next = first(batch -> batch.isHeld() ? crowded
+                    : batch.state == State.QUEUED && ((enough && batch.mayLeave) || batch.nr <= lastNr - OPEN_BATCHES_MAX));
             if (next == null) {
                 return;
             }
@@ -324,6 +341,11 @@ final class WriteBehind extends ForwardingDevice {
         } finally {
             lock.unlock();
         }
+    }
+
+    @Override
+    public boolean acceptsPartialWrite(long byteOffset) {
+        return device.acceptsPartialWrite(byteOffset) || inBuffer(byteOffset, 1, _ -> {});
     }
 
     @Override

@@ -405,6 +405,18 @@ public final class Attempt implements Tx {
     }
 
     @Override
+    public boolean mayAppendTo(long block) {
+        return mount.data.acceptsPartialWrite(block * mount.data.blockBytes());
+    }
+
+    @Override
+    public boolean avoidsWriteTo(long byteOffset, long bytes) {
+        int sectorBlocks = mount.data.sectorBlocks(byteOffset);
+        long rowBytes = (long) sectorBlocks * mount.data.blockBytes();
+        return sectorBlocks > 1 && !mount.share.terms().dataLow() && (byteOffset % rowBytes != 0 || bytes % rowBytes != 0);
+    }
+
+    @Override
     public void cut(long ino) {
         mount.open.cutFiles.add(ino);
     }

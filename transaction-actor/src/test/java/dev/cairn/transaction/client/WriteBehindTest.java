@@ -23,6 +23,8 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class WriteBehindTest {
     private static final int BLOCK = 4096;
@@ -137,6 +139,61 @@ class WriteBehindTest {
                 buffer.writeBehind((block + 4001) * BLOCK, blocks(count, 8));
             }
             assertThat(sent).hasSizeBetween(8, 40).allMatch(write -> (write.byteOffset() + write.bytes()) % (8 * BLOCK) == 0);
+        }
+    }
+
+    private WriteBehind withParity() {
+        return over(new Remote(disk) {
+            @Override
+            public int sectorBlocks(long byteOffset) {
+                return 4;
+            }
+
+            @Override
+            public boolean acceptsPartialWrite(long byteOffset) {
+                return false;
+            }
+
+            @Override
+            public void write(long byteOffset, MemorySegment from) throws DeviceException {
+                assertThat(List.of(byteOffset, from.byteSize())).as("whole sectors").allMatch(bytes -> bytes % (4 * BLOCK) == 0);
+                super.write(byteOffset, from);
+            }
+        }, Runnable::run);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1, 10240", "3, 1000001", "32, 10240", "32, 777"})
+    void with_parity_unaligned_streams_reach_the_device_in_whole_sectors(int streams, int recordBytes) throws Exception {
+        var buffer = withParity();
+        long streamBytes = (long) BLOCKS / 8 / streams * 4 * BLOCK;
+        var expected = blocks(BLOCKS, 0).asSlice(0, streams * streamBytes);
+        for (long done = 0; done < streamBytes; done += recordBytes) {
+            for (long at = done; at < expected.byteSize(); at += streamBytes) {
+                long end = at + Math.min(recordBytes, streamBytes - done);
+                expected.asSlice(at, end - at).fill((byte) (at % 251));
+                append(buffer, expected, at, end);
+            }
+        }
+        assertThat(disk.history()).isNotEmpty();
+        buffer.flush();
+        assertThat(firstDifference(disk, 0, expected)).isEqualTo(-1);
+        assertThat(buffer.acceptsPartialWrite(streamBytes - BLOCK)).as("after the flush").isFalse();
+    }
+
+    /// Makes the calls of a file's append: the rest of its last block, whole blocks, and a new last block.
+    private static void append(WriteBehind buffer, MemorySegment contents, long from, long end) throws DeviceException {
+        long first = Math.ceilDiv(from, BLOCK) * BLOCK;
+        long last = end / BLOCK * BLOCK;
+        if (from < first) {
+            assertThat(buffer.acceptsPartialWrite(from)).isTrue();
+            buffer.write(from, contents.asSlice(from, Math.min(first, end) - from));
+        }
+        if (first < last) {
+            buffer.writeBehind(first, contents.asSlice(first, last - first));
+        }
+        if (first <= last && last < end) {
+            buffer.writeBehind(last, contents.asSlice(last, BLOCK));
         }
     }
 

@@ -42,7 +42,7 @@ class AllDisksTest {
     @ValueSource(strings = {"aaaaa", "a bb cc"})
     void aStreamFarShorterThanAChunkUsesSixDisksAlike(String machines) {
         var volume = volume(16_000 * GIB, machines);
-        var share = new MountShare(new Stripes(volume.map::stripedChunkAt));
+        var share = new MountShare(new Stripes(volume.map::stripedChunkAt), _ -> 1);
         share.take(new AllocatorEffect.Supply(List.of(), volume.draft.dataChoice.choose(PlacedVolume.RID, 0, 512), share.terms(), false));
         var mibByDevice = new TreeMap<Integer, Integer>();
         long goal = 0;
