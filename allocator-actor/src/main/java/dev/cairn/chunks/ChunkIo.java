@@ -79,14 +79,13 @@ public final class ChunkIo {
             DONE,
             /// The device has gone out. The transfer may have happened, and may still happen.
             ABANDONED,
+            /// The device has gone out, and its answer may still come.
+            LATE,
             /// The device has refused the call, because the map is too old.
             STALE
         }
 
         record Failed(DeviceException why) implements Outcome {}
-
-        /// The device has gone out, and its answer may still come.
-        record Late(CompletableFuture<Void> reply) implements Outcome {}
     }
 
     private final Supplier<MountChunks> chunks;
@@ -222,6 +221,13 @@ public final class ChunkIo {
 
     void endWait() {
         endWait(thisThread());
+    }
+
+    /// This thread has left a transfer behind. A wait for the map goes on.
+    void endWaitForDevices() {
+        if (!waits.isEmpty()) {
+            waits.computeIfPresent(thisThread(), (_, wait) -> wait.devices.isEmpty() ? wait : null);
+        }
     }
 
     // ---- for steps

@@ -17,6 +17,7 @@ import java.util.NavigableSet;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
@@ -322,10 +323,15 @@ public final class ChunkMap {
     /// Those of the blocks that [can be decoded][Copy#areDecodable] from the copies which do not miss them.
     /// The blocks lie in one chunk.
     public ExtentSet heldByAny(Collection<Copy> copies, Extent blocks) {
+        return decodable(copies, copy -> held(copy, blocks));
+    }
+
+    /// The blocks that can be decoded when each copy has what `holdings` says.
+    static ExtentSet decodable(Collection<Copy> copies, Function<Copy, List<Extent>> holdings) {
         var held = new ExtentSet();
         var changes = new TreeMap<Long, List<Copy>>();
         for (var copy : copies) {
-            for (var extent : held(copy, blocks)) {
+            for (var extent : holdings.apply(copy)) {
                 if (copy.isFragment()) {
                     changes.computeIfAbsent(extent.start(), _ -> new ArrayList<>()).add(copy);
                     changes.computeIfAbsent(extent.end(), _ -> new ArrayList<>()).add(copy);

@@ -6,35 +6,44 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.Disk;
+import dev.cairn.block.Extent;
+import dev.cairn.block.IoPriority;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.chunks.ChunkIo.Outcome;
 import dev.cairn.chunks.ChunkIo.Transfer;
 import dev.cairn.chunks.Route.Target;
 import dev.cairn.proto.VolumeDevice.Medium;
 import java.lang.foreign.MemorySegment;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
-import java.util.concurrent.Future;
 
-/// The reads of a [ChunkedDevice]. A read goes to one copy that does not miss its blocks, if possible to one on this node. When that
-/// fails, the next copy is asked. The server hears of a bad copy only when the reader's check has accepted another one.
+/// The reads of a [ChunkedDevice]. A read goes to one replica or to k fragments, if possible on this node. When a copy fails or is
+/// slow, the next one is asked. The server hears of a bad copy only when the reader's check has accepted what others have given.
 final class ChunkReader {
     /// Readers without a local copy change the copy after so many bytes of the space, so that all disks work.
     private static final long TURN_BYTES = 16 << 20;
+    /// The network costs 1.
+    private static final int SEEK_COST = 2;
+    private static final int SLOW_COST = 100;
 
     private final ChunkIo io;
     private final Role space;
     private final ReadBalance balance = new ReadBalance();
+    private final ReadLatencies smallReads = new ReadLatencies(Duration.ofMillis(100));
+    /// A stream's reads wait behind each other.
+    private final ReadLatencies streamReads = new ReadLatencies(Duration.ofMillis(400));
 
     ChunkReader(ChunkIo io, Role space) {
         this.io = io;
         this.space = space;
     }
 
-    private Route route(long byteOffset, MemorySegment rest) throws DeviceException {
-        return io.chunks().route(space, ChunkedDevice.blocks(space, byteOffset, Math.min(rest.byteSize(), ChunkedDevice.PIECE_BYTES_MAX)));
+    private Route route(long byteOffset, long bytes) throws DeviceException {
+        return io.chunks().route(space, ChunkedDevice.nextBlocks(io.chunks(), space, byteOffset, bytes));
     }
 
     /// The targets in the order in which they are asked.
@@ -44,24 +53,45 @@ final class ChunkReader {
         }
         var targets = new ArrayList<>(route.targets());
         Collections.rotate(targets, (int) (route.blocks().start() * space.blockBytes() / TURN_BYTES % targets.size()));
-        targets.sort(Comparator.comparingInt(this::cost));
-        if (space == Role.DATA && route.blocks().count() * space.blockBytes() >= Disk.STREAM_READ_BYTES) {
-            int least = cost(targets.getFirst());
-            var first = balance.choose(route.blocks().start(), targets.stream().filter(target -> cost(target) == least).toList());
-            Collections.swap(targets, 0, targets.indexOf(first));
+        long nowNanos = io.nowNanos();
+        // Other threads change the latencies, and a sort needs one order.
+        var costs = new HashMap<Copy, Integer>();
+        for (var target : targets) {
+            boolean slow = latencies(route).isSlow(target.copy().device(), nowNanos);
+            costs.put(target.copy(), (slow ? SLOW_COST : 0) + SEEK_COST * target.copy().k() + cost(target));
+        }
+        Comparator<Target> byCost = Comparator.comparing(target -> costs.get(target.copy()));
+        // Data fragments need no arithmetic.
+        targets.sort(byCost.thenComparingInt(target -> target.copy().index()));
+        if (isStream(route)) {
+            balance.sort(route.blocks().start(), targets, byCost);
         }
         return targets;
     }
 
+    private boolean isStream(Route route) {
+        return space == Role.DATA && route.bytes() >= Disk.STREAM_READ_BYTES;
+    }
+
+    private ReadLatencies latencies(Route route) {
+        return isStream(route) ? streamReads : smallReads;
+    }
+
+    private CopyReads reads(Route route, long byteOffset, MemorySegment piece, boolean uncached) {
+        var priority = space == Role.METADATA && !uncached ? IoPriority.INTERACTIVE : IoPriority.ofRead(piece.byteSize(), uncached);
+        var read = new DeviceOperation.Read(byteOffset, piece, uncached, priority);
+        return new CopyReads(io, route, preferred(route), read).hedged(latencies(route));
+    }
+
     /// For a block of metadata, a seek takes longer than the network.
     private int cost(Target target) {
-        return (space == Role.METADATA && target.device().getMedium() == Medium.HDD ? 2 : 0)
+        return (space == Role.METADATA && target.device().getMedium() == Medium.HDD ? SEEK_COST : 0)
                 + (io.open(target.device()).isRemote() ? 1 : 0);
     }
 
-    private Route awaitRoute(long byteOffset, MemorySegment rest) throws DeviceException {
-        var route = route(byteOffset, rest);
-        for (; route == null; route = route(byteOffset, rest)) {
+    private Route awaitRoute(long byteOffset, long bytes) throws DeviceException {
+        var route = route(byteOffset, bytes);
+        for (; route == null; route = route(byteOffset, bytes)) {
             io.pauseFor(List.of());
         }
         return route;
@@ -69,38 +99,28 @@ final class ChunkReader {
 
     boolean readWithoutWaiting(long byteOffset, MemorySegment into) throws DeviceException {
         for (long done = 0; done < into.byteSize(); ) {
-            var route = route(byteOffset + done, into.asSlice(done));
+            var route = route(byteOffset + done, into.byteSize() - done);
             if (route == null || route.targets().isEmpty()) {
                 return false;
             }
             var piece = ChunkedDevice.piece(route, byteOffset + done, into.asSlice(done));
-            var target = preferred(route).getFirst();
-            if (!readNow(route, target, byteOffset + done, piece) || !io.chunks().stillHolds(route, target)) {
-                return false;
+            try (var reads = reads(route, byteOffset + done, piece, false)) {
+                if (route.splitsFragments(piece.byteSize()) || !reads.readEnoughNow()) {
+                    return false;
+                }
+                reads.decode();
             }
             done += piece.byteSize();
         }
         return true;
     }
 
-    private boolean readNow(Route route, Target target, long byteOffset, MemorySegment into) throws DeviceException {
-        try {
-            return io.open(target.device()).readWithoutWaiting(byteOffset + target.copy().shiftBytes(), into);
-        } catch (DeviceException e) {
-            if (route.targets().size() + route.away().size() == 1) {
-                throw e;
-            }
-            // The read that may wait meets the failure again, and turns to the other copies.
-            return false;
-        }
-    }
-
     void read(long byteOffset, MemorySegment into, boolean uncached) throws DeviceException {
         try {
             for (long done = 0; done < into.byteSize(); ) {
-                var route = awaitRoute(byteOffset + done, into.asSlice(done));
+                var route = awaitRoute(byteOffset + done, into.byteSize() - done);
                 var piece = ChunkedDevice.piece(route, byteOffset + done, into.asSlice(done));
-                if (readAny(route, preferred(route), byteOffset + done, piece, uncached)) {
+                if (readAny(route, byteOffset + done, piece, uncached)) {
                     done += piece.byteSize();
                 } else {
                     pause(route);
@@ -117,18 +137,18 @@ final class ChunkReader {
 
     Findings readChecked(CheckedRead read) throws DeviceException {
         try {
-            return readChecked(read, 0, read.into().byteSize(), ChunkedDevice.PIECE_BYTES_MAX);
+            return readChecked(read, 0, read.into().byteSize(), Long.MAX_VALUE);
         } finally {
             io.endWait();
         }
     }
 
-    /// Reads the part of the caller's memory from `start` up to `end`.
-    private Findings readChecked(CheckedRead read, long start, long end, int pieceBytesMax) throws DeviceException {
+    /// Reads the part of the caller's memory from `start` up to `end`. No transfer crosses a multiple of `unitBytes`.
+    private Findings readChecked(CheckedRead read, long start, long end, long unitBytes) throws DeviceException {
         var all = Findings.GOOD;
         for (long done = start; done < end; ) {
-            var rest = read.into().asSlice(done, Math.min(pieceBytesMax, end - done));
-            var route = route(read.byteOffset() + done, rest);
+            var rest = read.into().asSlice(done, Math.min(unitBytes - (read.byteOffset() + done) % unitBytes, end - done));
+            var route = route(read.byteOffset() + done, rest.byteSize());
             if (route != null && route.targets().isEmpty() && route.away().isEmpty()) {
                 throw ChunkedDevice.noCopy(route);
             }
@@ -150,66 +170,68 @@ final class ChunkReader {
     /// @return null when the read has to be routed again
     private Findings readPiece(CheckedRead read, Route route, long start, MemorySegment piece) throws DeviceException {
         int firstIndex = (int) (start / space.blockBytes());
-        var targets = preferred(route);
-        CopyComparison copies = null;
-        for (var target : targets) {
-            try (var scratch = copies != null && copies.hasBytes() ? new TransferMemory(piece.byteSize()) : null) {
-                var bytes = scratch == null ? piece : scratch.segment();
-                var outcome = readCopy(route, target, read.byteOffset() + start, bytes, read.everyCopy());
-                if (copies == null && outcome == Outcome.Plain.DONE && (!read.everyCopy() || targets.size() == 1)
-                        && read.check().accepts(firstIndex, piece)) {
+        try (var reads = reads(route, read.byteOffset() + start, piece, read.everyCopy())) {
+            if ((!read.everyCopy() || route.targets().size() == 1) && reads.awaitEnough() && reads.failure() == null) {
+                reads.decode();
+                if (read.check().accepts(firstIndex, piece)) {
+                    reads.onLateMediumError(copy -> foundUnreadable(copy, route.blocks()));
                     return findings(route, true, 0);
                 }
-                copies = copies != null ? copies : new CopyComparison(read.check(), firstIndex, piece, space.blockBytes());
-                if (outcome instanceof Outcome.Failed(var why)) {
-                    copies.addFailure(target.copy(), why);
-                } else if (outcome == Outcome.Plain.DONE) {
-                    copies.add(target.copy(), bytes);
-                } else if (outcome instanceof Outcome.Late(var reply)) {
-                    copies.late.put(target.copy(), reply);
-                } else {
-                    return null;
-                }
             }
-        }
-        if (!copies.late.isEmpty()) {
-            return copies.isAllGood() ? concludeLater(route, copies) : null;
-        }
-        // A device does not say which block it has failed at. A program's read need not know, if the other copies have them all.
-        if (copies.failure() != null && copies.failure().isOfMedium() && targets.size() > 1 && route.blocks().count() > 1
-                && (read.everyCopy() || !copies.isAllGood())) {
-            return readChecked(read, start, start + piece.byteSize(), space.blockBytes());
-        }
-        for (var away : route.away()) {
-            if (!copies.isAllGood() && io.awaitReturn(away.device())) {
+            if (!reads.isStale()) {
+                reads.awaitAll();
+            }
+            if (reads.isStale()) {
                 return null;
             }
+            var copies = new CopyComparison(read.check(), firstIndex, piece, space.blockBytes());
+            copies.add(reads.answers());
+            reads.unreadable().forEach(copies::addUnreadable);
+            // A device does not say which sector it has failed at. A program's read need not know, if other copies give all blocks.
+            int k = reads.unreadable().stream().mapToInt(Copy::k).min().orElse(0);
+            if (k > 0 && !reads.hasLate() && reads.failure().isOfMedium() && route.targets().size() > 1
+                    && !isInOneSector(route.blocks(), k) && (read.everyCopy() || !copies.isAllGood())) {
+                return readChecked(read, start, start + piece.byteSize(), (long) k * space.blockBytes());
+            }
+            return copies.isAllGood() || !(reads.hasLate() || awaitAnyReturn(route)) ? conclude(route, reads, copies) : null;
         }
-        return conclude(route, copies);
     }
 
-    /// A bad sector may take minutes to fail. Other copies have passed the check, so the error counts whenever it comes.
-    private Findings concludeLater(Route route, CopyComparison copies) throws DeviceException {
-        copies.late.forEach((copy, reply) -> {
-            var _ = reply.whenComplete((_, _) -> {
-                if (reply.state() == Future.State.FAILED && reply.exceptionNow() instanceof DeviceException why && why.isOfMedium()) {
-                    io.chunks().foundDamaged(copy, route.blocks());
-                }
-            });
-        });
-        return new Findings(true, conclude(route, copies).healedBlocks(), route.blocks().count());
+    private static boolean isInOneSector(Extent blocks, int k) {
+        return blocks.start() / k == (blocks.end() - 1) / k;
     }
 
-    private Findings conclude(Route route, CopyComparison copies) throws DeviceException {
+    private boolean awaitAnyReturn(Route route) throws DeviceException {
+        for (var away : route.away()) {
+            if (io.awaitReturn(away.device())) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    /// The sectors at the ends of a longer read may be sound, so the other blocks in those keep their fragment.
+    private void foundUnreadable(Copy copy, Extent blocks) {
+        if (copy.isFragment() && isInOneSector(blocks, copy.k())) {
+            io.chunks().foundBadSectors(copy, blocks);
+        } else {
+            io.chunks().foundDamaged(copy, blocks);
+        }
+    }
+
+    private Findings conclude(Route route, CopyReads reads, CopyComparison copies) throws DeviceException {
         int healed = copies.forEachHealable(route.blocks().start(), io.chunks()::foundDamaged);
-        if (!copies.isAllGood() && !route.away().isEmpty()) {
+        var failure = reads.failure();
+        if (copies.isAllGood()) {
+            reads.unreadable().forEach(copy -> foundUnreadable(copy, route.blocks()));
+            reads.onLateMediumError(copy -> foundUnreadable(copy, route.blocks()));
+        } else if (!route.away().isEmpty()) {
             throw new UnreachableException("some of the %s blocks %s are bad, and another copy is on %s, which is out"
-                    .formatted(space.word(), route.blocks(), ChunkIo.describe(route.away().getFirst().device())), copies.failure());
+                    .formatted(space.word(), route.blocks(), ChunkIo.describe(route.away().getFirst().device())), failure);
+        } else if (failure != null && (!copies.hasBytes() || !failure.isOfMedium())) {
+            throw failure;
         }
-        if (!copies.isAllGood() && copies.failure() != null && (!copies.hasBytes() || !copies.failure().isOfMedium())) {
-            throw copies.failure();
-        }
-        return findings(route, copies.isAllGood(), healed);
+        return reads.hasLate() ? new Findings(true, healed, route.blocks().count()) : findings(route, copies.isAllGood(), healed);
     }
 
     private static Findings findings(Route route, boolean accepted, long healedBlocks) {
@@ -220,13 +242,13 @@ final class ChunkReader {
     boolean readOneCopy(Copy copy, long byteOffset, MemorySegment into) throws DeviceException {
         try {
             for (long done = 0; done < into.byteSize(); ) {
-                var route = awaitRoute(byteOffset + done, into.asSlice(done));
-                if (route.away().stream().anyMatch(away -> away.copy().equals(copy))) {
+                var route = awaitRoute(byteOffset + done * copy.k(), (into.byteSize() - done) * copy.k());
+                if (route.away().stream().anyMatch(away -> away.copy().equals(copy) || route.targets().isEmpty())) {
                     return false;
                 }
-                var piece = ChunkedDevice.piece(route, byteOffset + done, into.asSlice(done));
+                var piece = into.asSlice(done, copy.bytes(route.blocks().count()));
                 var target = route.targets().stream().filter(in -> in.copy().equals(copy)).findAny().orElse(null);
-                switch (target == null ? null : readCopy(route, target, byteOffset + done, piece, true)) {
+                switch (target == null ? null : readTarget(route, target, piece)) {
                     case null -> done += piece.fill((byte) 0).byteSize();
                     case Outcome.Plain.DONE -> done += piece.byteSize();
                     case Outcome.Plain.STALE -> io.pauseFor(List.of());
@@ -241,7 +263,7 @@ final class ChunkReader {
     }
 
     void probe(long byteOffset, MemorySegment block) throws DeviceException {
-        var route = route(byteOffset, block);
+        var route = route(byteOffset, block.byteSize());
         if (route == null || !route.away().isEmpty()) {
             throw new UnreachableException("a copy of %s block %d cannot be read now"
                     .formatted(space.word(), byteOffset / space.blockBytes()), null);
@@ -267,37 +289,37 @@ final class ChunkReader {
 
     /// Returns false when the read has to be routed again.
     ///
-    /// @throws DeviceException when every copy that is in has failed
-    private boolean readAny(Route route, List<Target> targets, long byteOffset, MemorySegment into, boolean uncached)
-            throws DeviceException {
-        DeviceException failure = null;
-        for (int i = 0; i < targets.size(); i++) {
-            var outcome = readCopy(route, targets.get(i), byteOffset, into, uncached);
-            if (outcome instanceof Outcome.Failed(var why)) {
-                failure = failure == null ? why : failure;
-                continue;
+    /// @throws DeviceException when too many of the copies that are in have failed
+    private boolean readAny(Route route, long byteOffset, MemorySegment into, boolean uncached) throws DeviceException {
+        if (route.splitsFragments(into.byteSize())) {
+            try (var whole = new TransferMemory(route.bytes())) {
+                long leadBytes = byteOffset % space.blockBytes();
+                boolean done = readAny(route, byteOffset - leadBytes, whole.segment(), uncached);
+                into.copyFrom(whole.segment().asSlice(leadBytes, into.byteSize()));
+                return done;
             }
-            return outcome == Outcome.Plain.DONE;
         }
-        if (failure != null || route.away().isEmpty()) {
-            throw failure != null ? failure : ChunkedDevice.noCopy(route);
+        try (var reads = reads(route, byteOffset, into, uncached)) {
+            if (reads.awaitEnough()) {
+                reads.decode();
+                return true;
+            }
+            var failure = reads.failure();
+            if (!reads.isStale() && !reads.hasLate() && (failure != null || route.away().isEmpty())) {
+                throw failure != null ? failure : ChunkedDevice.noCopy(route);
+            }
+            return false;
         }
-        return false;
     }
 
-    Outcome readCopy(Route route, Target target, long byteOffset, MemorySegment into, boolean uncached) throws DeviceException {
-        long deviceOffset = byteOffset + target.copy().shiftBytes();
-        boolean abandonable = ChunkedDevice.hasAlternatives(route);
-        Outcome outcome = Outcome.Plain.DONE;
-        if (!abandonable || uncached || !readNow(route, target, byteOffset, into)) {
-            try (var memory = abandonable ? new TransferMemory(into.byteSize()) : TransferMemory.NONE) {
-                var read = new DeviceOperation.Read(deviceOffset, abandonable ? memory.segment() : into, uncached);
-                outcome = io.run(route.version(), List.of(new Transfer(target.device(), read, memory)), abandonable).getFirst();
-                if (abandonable && outcome == Outcome.Plain.DONE) {
-                    into.copyFrom(read.into());
-                }
-            }
+    private Outcome readTarget(Route route, Target target, MemorySegment into) throws DeviceException {
+        try (var memory = new TransferMemory(into.byteSize())) {
+            var read = new DeviceOperation.Read(target.copy().byteOffset(route.blocks().start()), memory.segment(), true,
+                    IoPriority.ofRead(route.bytes(), true));
+            var transfer = new Transfer(target.device(), read, memory);
+            var outcome = io.run(route.version(), List.of(transfer), ChunkedDevice.hasAlternatives(route)).getFirst();
+            into.copyFrom(memory.segment());
+            return io.chunks().stillHolds(route, target) ? outcome : Outcome.Plain.STALE;
         }
-        return io.chunks().stillHolds(route, target) ? outcome : Outcome.Plain.STALE;
     }
 }

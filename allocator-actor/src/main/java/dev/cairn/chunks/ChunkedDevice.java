@@ -12,9 +12,11 @@ import dev.cairn.chunks.ChunkIo.Transfer;
 import dev.cairn.chunks.Route.Target;
 import java.lang.foreign.MemorySegment;
 import java.util.List;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /// One address space of a volume, as a device. A write goes to every copy that is in and does not miss its blocks. After a flush each
-/// earlier write is durable on at least one copy, and [MountChunks#reports] names those that other copies lack.
+/// earlier write is durable on a replica or k fragments, and [MountChunks#reports] names those that other copies lack.
 public final class ChunkedDevice implements BlockDevice {
     /// Bounds the memory that an abandoned transfer keeps.
     static final int PIECE_BYTES_MAX = 1 << 20;
@@ -30,12 +32,32 @@ public final class ChunkedDevice implements BlockDevice {
     }
 
     /// The blocks that these bytes touch.
-    static Extent blocks(Role space, long byteOffset, long bytes) throws DeviceException {
+    private static Extent blocks(Role space, long byteOffset, long bytes) throws DeviceException {
         if (byteOffset < 0 || byteOffset / space.blockBytes() >= ChunkMap.endMax(space)) {
             throw new DeviceException("the %s space has no byte %d".formatted(space.word(), byteOffset));
         }
         long first = byteOffset / space.blockBytes();
         return new Extent(first, Math.ceilDiv(byteOffset + bytes, space.blockBytes()) - first);
+    }
+
+    /// The blocks of the next piece of a call. Fragments allow k times as many.
+    static Extent nextBlocks(MountChunks chunks, Role space, long byteOffset, long bytesLeft) throws DeviceException {
+        long bytesMax = bytesLeft <= PIECE_BYTES_MAX ? bytesLeft : pieceBytesMax(chunks, space, byteOffset / space.blockBytes());
+        return blocks(space, byteOffset, Math.min(bytesLeft, bytesMax));
+    }
+
+    static int pieceBytesMax(MountChunks chunks, Role space, long block) {
+        return PIECE_BYTES_MAX * ks(chunks, space, block).min().orElse(1);
+    }
+
+    /// How many blocks share a sector with this one in some copy, itself included.
+    static int sectorBlocks(MountChunks chunks, Role space, long block) {
+        return ks(chunks, space, block).max().orElse(1);
+    }
+
+    private static IntStream ks(MountChunks chunks, Role space, long block) {
+        var chunk = chunks.look(map -> map.hasParity() ? map.chunkAt(space, block) : null);
+        return chunk == null ? IntStream.empty() : chunk.copies().stream().mapToInt(Copy::k);
     }
 
     /// Those of the remaining bytes that the route covers.
@@ -76,6 +98,11 @@ public final class ChunkedDevice implements BlockDevice {
     }
 
     @Override
+    public int sectorBlocks(long byteOffset) {
+        return sectorBlocks(io.chunks(), space, byteOffset / space.blockBytes());
+    }
+
+    @Override
     public long blocks() {
         var pair = pairDevice();
         return pair != null ? pair.blocks() : io.chunks().look(map -> map.end(space));
@@ -113,7 +140,8 @@ public final class ChunkedDevice implements BlockDevice {
         return reader.readChecked(read);
     }
 
-    /// Reads one copy past the caches. Blocks that it misses, or no longer has, read as zeros. Returns false while its device is out.
+    /// Reads the bytes of one replica or fragment past the caches. Blocks that it misses, or no longer has, read as zeros.
+    /// Returns false while its device is out, or too many others are.
     public boolean readCopy(Copy copy, long firstBlock, MemorySegment into) throws DeviceException {
         return reader.readOneCopy(copy, firstBlock * space.blockBytes(), into);
     }
@@ -187,7 +215,7 @@ public final class ChunkedDevice implements BlockDevice {
             }
             boolean abandonable = !route.targets().isEmpty() && ChunkMap.isOwned(route.targets().getFirst().device());
             try {
-                var transfers = route.targets().stream().map(target -> discardAt(target, route.blocks())).toList();
+                var transfers = route.targets().stream().flatMap(target -> discardAt(target, route.blocks())).toList();
                 for (var outcome : io.run(route.version(), transfers, abandonable)) {
                     if (outcome instanceof Outcome.Failed(var why)) {
                         throw why;
@@ -201,10 +229,13 @@ public final class ChunkedDevice implements BlockDevice {
         }
     }
 
-    private Transfer discardAt(Target target, Extent blocks) {
+    /// Rounds inwards, because the sectors at the ends may have fragments of other blocks.
+    private Stream<Transfer> discardAt(Target target, Extent blocks) {
         int deviceBlockBytes = io.open(target.device()).blockBytes();
-        return new Transfer(target.device(), new DeviceOperation.Discard(new Extent(
-                target.copy().byteOffset(blocks.start()) / deviceBlockBytes, blocks.count() * space.blockBytes() / deviceBlockBytes)));
+        long start = Math.ceilDiv(target.copy().byteOffset(blocks.start()), deviceBlockBytes);
+        long end = target.copy().byteOffset(blocks.end()) / deviceBlockBytes;
+        return end <= start ? Stream.of()
+                : Stream.of(new Transfer(target.device(), new DeviceOperation.Discard(new Extent(start, end - start))));
     }
 
     @Override

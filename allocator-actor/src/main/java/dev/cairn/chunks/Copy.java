@@ -95,6 +95,11 @@ public record Copy(Role space, int device, long shiftBytes, int k, int index) im
         return bytes(block) + shiftBytes;
     }
 
+    /// Where a byte of the space is on the device. For a fragment it is the first byte of a block.
+    long deviceOffset(long byteAddress) {
+        return byteAddress / k + shiftBytes;
+    }
+
     public CopyPlace toMessage() {
         return CopyPlace.newBuilder().setSpace(message(space)).setDevice(device).setShiftBytes(shiftBytes)
                 .setK(isFragment() ? k : 0).setIndex(index).build();

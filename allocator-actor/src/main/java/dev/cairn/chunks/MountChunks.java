@@ -44,6 +44,7 @@ public final class MountChunks {
     /// The writes and discards that are under way, each with the version that it holds back.
     private final IdentityHashMap<Route, Long> calls = new IdentityHashMap<>();
     private final NavigableMap<Copy, ExtentSet> damaged = new TreeMap<>();
+    private final NavigableMap<Copy, ExtentSet> badSectors = new TreeMap<>();
     /// At least the blocks that this mount has ever written.
     private final Map<Role, ExtentSet> written = Map.of(Role.METADATA, new ExtentSet(), Role.DATA, new ExtentSet());
     /// The devices with more damage than `damaged` could take.
@@ -113,7 +114,16 @@ public final class MountChunks {
 
     /// A reader has found these blocks bad in this copy, and good in another one.
     public synchronized void foundDamaged(Copy copy, Extent blocks) {
-        var set = damaged.computeIfAbsent(copy, _ -> new ExtentSet());
+        note(damaged, copy, blocks);
+    }
+
+    /// The medium cannot read the sectors in which this fragment has these blocks. Only a write of a whole sector mends one.
+    synchronized void foundBadSectors(Copy copy, Extent blocks) {
+        note(badSectors, copy, copy.roundedOutwards(blocks));
+    }
+
+    private void note(Map<Copy, ExtentSet> findings, Copy copy, Extent blocks) {
+        var set = findings.computeIfAbsent(copy, _ -> new ExtentSet());
         if (set.extents() < DAMAGE_EXTENTS_MAX) {
             set.include(blocks);
         } else {
@@ -135,8 +145,11 @@ public final class MountChunks {
     }
 
     public synchronized List<CopyBlocks> takeDamage() {
-        var taken = damaged.entrySet().stream().map(entry -> ChunkMap.message(entry.getKey(), entry.getValue().toList())).toList();
+        var taken = new ArrayList<CopyBlocks>();
+        damaged.forEach((copy, blocks) -> taken.add(ChunkMap.message(copy, blocks.toList())));
+        badSectors.forEach((copy, blocks) -> taken.add(ChunkMap.message(copy, blocks.toList()).toBuilder().setBadSectors(true).build()));
         damaged.clear();
+        badSectors.clear();
         return taken;
     }
 
@@ -154,7 +167,7 @@ public final class MountChunks {
         return was;
     }
 
-    /// Whether a write that has returned is on no copy any more. The mount has to begin anew then.
+    /// Whether a write that has returned is on too few copies now. The mount has to begin anew then.
     public synchronized boolean hasLostWrites() {
         return writes.isLost();
     }
@@ -208,8 +221,15 @@ public final class MountChunks {
                 (map.isIn(copy) ? targets : away).add(new Target(copy, map.device(copy.device())));
             }
         }
-        if (targets.isEmpty() && away.isEmpty() && chunk.copies().stream().anyMatch(copy -> !map.missesAny(copy, new Extent(start, 1)))) {
-            return null;
+        if (!Target.areDecodable(targets)) {
+            targets.addAll(away);
+            if (!Target.areDecodable(targets)) {
+                if (!map.heldByAny(chunk.copies(), new Extent(start, 1)).isEmpty()) {
+                    return null;
+                }
+                away.clear();
+            }
+            targets.clear();
         }
         return new Route(map.version(), space, new Extent(start, end - start), targets, away, targets.size() == chunk.copies().size());
     }
@@ -235,10 +255,11 @@ public final class MountChunks {
 
     /// As [#beginChange] for a piece of a copy job. The route's targets are the sources.
     ///
-    /// @return null when the job cannot go on: its server has gone, its copy does not miss the blocks, or the device is not as `before`
-    public synchronized Route beginCopy(long jobTerm, Copy copy, VolumeDevice before, Extent blocks) {
-        boolean valid = jobTerm == term && !ended && !hasGoneOut(before) && map.missesAny(copy, new Extent(blocks.start(), 1));
-        return valid ? beginChange(copy.space(), blocks) : null;
+    /// @return null when the job cannot go on: its server has gone, one of its copies has the blocks, or a device has gone out
+    synchronized Route beginCopy(long jobTerm, List<Target> filled, Extent blocks) {
+        boolean valid = jobTerm == term && !ended && filled.stream()
+                .allMatch(target -> !hasGoneOut(target.device()) && map.missesAny(target.copy(), new Extent(blocks.start(), 1)));
+        return valid ? beginChange(filled.getFirst().copy().space(), blocks) : null;
     }
 
     /// To be called when each target has answered or [has gone out][#hasGoneOut].
@@ -250,7 +271,7 @@ public final class MountChunks {
     ///
     /// @param holders the targets that have acknowledged it; none if it is tried again
     /// @param durable they have flushed it, too
-    /// @return whether a write counts. It does not when a holder has been dropped or has fallen behind meanwhile
+    /// @return whether a write counts. It does not when the holders are too few, or one has been dropped or has fallen behind meanwhile
     synchronized boolean endWrite(Route route, List<Target> holders, boolean durable) {
         long version = calls.remove(route);
         for (var holder : holders) {
@@ -258,11 +279,12 @@ public final class MountChunks {
                 return false;
             }
         }
-        if (!holders.isEmpty()) {
+        boolean counts = Target.areDecodable(holders);
+        if (counts) {
             writes.add(route, version, holders, durable, map);
             noteWritten(route.space(), route.blocks());
         }
-        return !holders.isEmpty();
+        return counts;
     }
 
     private void noteWritten(Role space, Extent blocks) {

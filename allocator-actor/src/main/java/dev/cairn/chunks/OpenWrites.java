@@ -119,7 +119,7 @@ final class OpenWrites {
         return version;
     }
 
-    /// Whether a write that has returned is on no copy any more.
+    /// Whether a write that has returned is on too few copies now.
     boolean isLost() {
         return lost;
     }
@@ -140,7 +140,7 @@ final class OpenWrites {
 
     private void drop(Batch batch, Target holder) {
         batch.holders.remove(holder);
-        lost |= batch.holders.isEmpty();
+        lost |= !Target.areDecodable(batch.holders);
         if (!batch.partial) {
             batch.partial = true;
             partial.add(batch);
@@ -204,7 +204,7 @@ final class OpenWrites {
 
     /// A flushed copy may have been dropped since, or may lack a later append. Then the batch has to wait for the one that is out.
     private boolean isDurable(Batch batch, ChunkMap map) {
-        var durable = new ExtentSet();
+        var durable = new HashMap<Copy, List<Extent>>();
         for (var copy : batch.holders.stream().filter(batch::isFlushed).map(Target::copy).toList()) {
             var held = new ExtentSet();
             batch.blocks.toList().stream().flatMap(extent -> map.chunks(batch.space, extent).stream())
@@ -212,9 +212,9 @@ final class OpenWrites {
             for (var set : lacking(copy, map)) {
                 batch.blocks.forEach((start, count) -> set.within(start, start + count, Integer.MAX_VALUE).forEach(held::exclude));
             }
-            held.toList().forEach(durable::include);
+            durable.put(copy, held.toList());
         }
-        return durable.blocks() == batch.blocks.blocks();
+        return ChunkMap.decodable(durable.keySet(), durable::get).blocks() == batch.blocks.blocks();
     }
 
     /// All that the server has not answered yet, in the order of their numbers.

@@ -3,13 +3,16 @@ package dev.cairn.chunks;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.IoPriority;
+import dev.cairn.block.PartialBlockException;
 import dev.cairn.chunks.ChunkIo.Outcome;
 import dev.cairn.chunks.ChunkIo.Transfer;
 import dev.cairn.chunks.Route.Target;
+import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 import java.util.List;
 
-/// One write to all replicas of its blocks, piece by piece. One caller takes the steps, and closes the write after the last one.
+/// One write to all copies of its blocks, piece by piece. One caller takes the steps, and closes the write after the last one.
 final class ReplicatedWrite implements ChunkIo.Steps, AutoCloseable {
     private final ChunkIo io;
     private final MountChunks chunks;
@@ -21,10 +24,10 @@ final class ReplicatedWrite implements ChunkIo.Steps, AutoCloseable {
     /// Of the piece that is under way; null between two pieces.
     private Route route;
     private Transfers transfers;
-    private TransferMemory copy = TransferMemory.NONE;
+    private final List<TransferMemory> buffers = new ArrayList<>();
     private long pieceBytes;
     private boolean durable;
-    /// A piece that no replica has taken is tried again with another map, or at that time.
+    /// A piece that too few copies have taken is tried again with another map, or at that time.
     private long refusedVersion = -1;
     private long retryAtNanos;
 
@@ -60,29 +63,48 @@ final class ReplicatedWrite implements ChunkIo.Steps, AutoCloseable {
         }
         long byteOffset = write.byteOffset() + doneBytes;
         var rest = write.from().asSlice(doneBytes);
-        long bytesMax = Math.min(rest.byteSize(), ChunkedDevice.PIECE_BYTES_MAX);
-        route = chunks.beginChange(space, ChunkedDevice.blocks(space, byteOffset, bytesMax));
+        route = chunks.beginChange(space, ChunkedDevice.nextBlocks(chunks, space, byteOffset, rest.byteSize()));
         if (route == null) {
             return io.noteWaitForMap(caller, List.of());
         }
         var piece = ChunkedDevice.piece(route, byteOffset, rest);
         pieceBytes = piece.byteSize();
+        if (route.splitsFragments(pieceBytes)
+                || (pieceBytes != route.bytes() && ChunkedDevice.sectorBlocks(chunks, space, route.blocks().start()) > 1)) {
+            throw new PartialBlockException("the data blocks %s have fragments, and are only written whole".formatted(route.blocks()));
+        }
         boolean abandonable = !route.targets().isEmpty() && ChunkedDevice.hasAlternatives(route);
         // The failed flush of an only copy has to be told from a failed write. Other writes need a flush, which covers this one.
         durable = write.durable() && pieceBytes == write.bytes() && abandonable && !chunks.hasUnflushed(space);
         var owner = memory;
-        if (abandonable && memory.equals(TransferMemory.NONE)) {
-            copy = new TransferMemory(pieceBytes);
-            owner = copy;
-            piece = copy.segment().copyFrom(piece);
-        }
         var all = new ArrayList<Transfer>(route.targets().size());
         for (var target : route.targets()) {
-            var operation = new DeviceOperation.Write(byteOffset + target.copy().shiftBytes(), piece, durable);
-            all.add(new Transfer(target.device(), operation, owner));
+            var copy = target.copy();
+            if (copy.isFragment()) {
+                var fragments = newBuffer(pieceBytes / copy.k());
+                ReedSolomon.encode(copy.k(), copy.index(), piece, fragments.segment());
+                all.add(transfer(target, byteOffset, fragments.segment(), fragments));
+                continue;
+            }
+            if (abandonable && owner.equals(TransferMemory.NONE)) {
+                owner = newBuffer(pieceBytes);
+                piece = owner.segment().copyFrom(piece);
+            }
+            all.add(transfer(target, byteOffset, piece, owner));
         }
         transfers = new Transfers(io, caller, route.version(), all, abandonable);
         return DONE;
+    }
+
+    private TransferMemory newBuffer(long bytes) {
+        buffers.add(new TransferMemory(bytes));
+        return buffers.getLast();
+    }
+
+    private Transfer transfer(Target target, long byteOffset, MemorySegment bytes, TransferMemory owner) {
+        var priority = space == Role.METADATA ? IoPriority.INTERACTIVE : write.priority();
+        var operation = new DeviceOperation.Write(target.copy().deviceOffset(byteOffset), bytes, durable, priority);
+        return new Transfer(target.device(), operation, owner);
     }
 
     private void endPiece(List<Outcome> outcomes) throws DeviceException {
@@ -98,8 +120,10 @@ final class ReplicatedWrite implements ChunkIo.Steps, AutoCloseable {
             doneBytes += pieceBytes;
             return;
         }
-        if (outcomes.stream().allMatch(Outcome.Failed.class::isInstance) && (!outcomes.isEmpty() || ended.away().isEmpty())) {
-            throw outcomes.isEmpty() ? ChunkedDevice.noCopy(ended) : ((Outcome.Failed) outcomes.getFirst()).why();
+        var failures = outcomes.stream().filter(Outcome.Failed.class::isInstance).toList();
+        if (failures.size() + holders.size() == outcomes.size() && !Target.areDecodable(holders)
+                && (!failures.isEmpty() || ended.away().isEmpty())) {
+            throw failures.isEmpty() ? ChunkedDevice.noCopy(ended) : ((Outcome.Failed) failures.getFirst()).why();
         }
         refusedVersion = ended.version();
         retryAtNanos = io.nowNanos()
@@ -110,8 +134,8 @@ final class ReplicatedWrite implements ChunkIo.Steps, AutoCloseable {
     private boolean release(List<Target> holders) {
         var ended = route;
         route = null;
-        copy.close();
-        copy = TransferMemory.NONE;
+        buffers.forEach(TransferMemory::close);
+        buffers.clear();
         return chunks.endWrite(ended, holders, durable);
     }
 

@@ -50,6 +50,10 @@ final class Transfers implements ChunkIo.Steps {
         return outcomes;
     }
 
+    CompletableFuture<Void> firstReply() {
+        return replies.getFirst();
+    }
+
     @Override
     public long step() throws DeviceException {
         while (outcomes.size() < transfers.size()) {
@@ -104,7 +108,7 @@ final class Transfers implements ChunkIo.Steps {
         var device = transfers.get(nr).device();
         var reply = replies.get(nr);
         if (!reply.isDone()) {
-            return abandonable ? watch(transfers.get(nr), reply) : ChunkIo.BACKOFF_NANOS_MAX;
+            return abandonable ? watch(transfers.get(nr)) : ChunkIo.BACKOFF_NANOS_MAX;
         }
         if (!reply.isCompletedExceptionally()) {
             outcomes.add(Outcome.Plain.DONE);
@@ -123,13 +127,13 @@ final class Transfers implements ChunkIo.Steps {
         return DONE;
     }
 
-    private long watch(Transfer transfer, CompletableFuture<Void> reply) throws DeviceException {
+    private long watch(Transfer transfer) throws DeviceException {
         long waitedNanos = io.nowNanos() - beganNanos;
         if (waitedNanos < ANSWER_NANOS) {
             return ANSWER_NANOS;
         }
         if (io.chunks().hasGoneOut(transfer.device())) {
-            outcomes.add(new Outcome.Late(reply));
+            outcomes.add(Outcome.Plain.LATE);
             return DONE;
         }
         boolean patient = transfer.operation() instanceof DeviceOperation.Read read && read.uncached()
