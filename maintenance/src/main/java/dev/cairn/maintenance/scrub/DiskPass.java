@@ -2,6 +2,7 @@ package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.chunks.ChunkIo;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.link.Link;
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.ScrubProgress;
@@ -140,9 +141,16 @@ final class DiskPass {
             case DiskPassCore.RecordSound(var step) -> {
                 step.getSoundList().forEach(inspection::record);
                 core.recorded();
-                yield around.pace.restNanos(bytesPerSecond, stepBytes + step.getShareBytes(), stepBeganNanos, System.nanoTime());
+                yield (bytesPerSecond == 0 ? around.live.map(DiskPass::sweepsPerDisk) : 1)
+                        * around.pace.restNanos(bytesPerSecond, stepBytes + step.getShareBytes(), stepBeganNanos, System.nanoTime());
             }
         };
+    }
+
+    /// So many sweeps share a disk's time. One sweep leads all fragments if each chunk lies on every disk.
+    private static int sweepsPerDisk(ChunkMap map) {
+        int width = map.policy().getDataK() + map.policy().getDataCopies() - 1;
+        return map.policy().getDataK() > 1 && map.devices().size() > width ? width : 1;
     }
 
     private void sweep(DiskPassCore.Read read) throws InterruptedException {

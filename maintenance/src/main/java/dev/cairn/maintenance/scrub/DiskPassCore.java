@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
 @NullMarked
 final class DiskPassCore {
     /// A disk that went out for one slow sector is back by then.
-    private static final Duration PATIENCE = Duration.ofSeconds(30);
+    static final Duration PATIENCE = Duration.ofSeconds(30);
     private static final Duration LOOK_AGAIN = Duration.ofMillis(200);
     private static final int STEPS_PER_SECOND = 10;
 

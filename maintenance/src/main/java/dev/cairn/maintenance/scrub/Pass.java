@@ -1,5 +1,7 @@
 package dev.cairn.maintenance.scrub;
 
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.ScrubProgress;
@@ -72,6 +74,7 @@ final class Pass {
     /// Starts what has to run, and notices what has ended.
     synchronized void tend(Map<Integer, VolumeDevice> devices, SpaceReport space) {
         Predicate<DiskScrub> canReturn = disk -> disk.getFinished() && disk.hasSkippedFrom() && disk.getReturns() < RETURNS_MAX
+                && !around.live().chunks().look(Pass::hasFragmentsOut)
                 && !(disk.getIsOut() && devices.containsKey(disk.getDevice()) && devices.get(disk.getDevice()).getOut());
         if (report.getState() == State.FINISHED && report.getDisksList().stream().anyMatch(canReturn)) {
             resume(0);
@@ -97,6 +100,12 @@ final class Pass {
         } else if (disks.stream().map(DiskPass::state).allMatch(disk -> disk.getFinished() && !canReturn.test(disk))) {
             end(State.FINISHED);
         }
+    }
+
+    /// A sweep reads the fragments on other devices too, and would skip them again.
+    private static boolean hasFragmentsOut(ChunkMap map) {
+        return map.hasParity() && map.chunks(Role.DATA).stream().flatMap(chunk -> chunk.copies().stream())
+                .anyMatch(copy -> copy.isFragment() && !map.isIn(copy));
     }
 
     /// A scrub that version 0.3 has begun has one place for all devices.

@@ -5,6 +5,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
+import dev.cairn.block.Threads;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
@@ -36,10 +37,13 @@ import java.lang.foreign.MemorySegment;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CancellationException;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.IntFunction;
 import java.util.function.Supplier;
 
 /// What the scrub looks at: the live volume, or one snapshot ([#inOrNull]). `cairn status` shows its waits under the name "scrub".
@@ -57,16 +61,25 @@ final class ScrubView {
     private final Supplier<MountStatus> status;
     private final ChunkIo reading;
     private final Waiting time;
+    private final IntFunction<Executor> readers;
     private final AtomicBoolean closed;
     private final ReadTx snapshot;
     private final long openedByRid;
 
     ScrubView(MountClient mount, BooleanSupplier readOnly) {
-        this(mount, mount::status, mount.reading(), Waiting.SYSTEM, readOnly);
+        this(mount, mount::status, mount.reading(), Waiting.SYSTEM, readOnly, threadForEachDevice());
     }
 
+    /// A view that reads on its caller's thread.
+    ///
     /// @param reading see [MountClient#reading]
     ScrubView(Submitter mount, Supplier<MountStatus> status, ChunkIo reading, Waiting time, BooleanSupplier readOnly) {
+        this(mount, status, reading, time, readOnly, _ -> Runnable::run);
+    }
+
+    private ScrubView(Submitter mount, Supplier<MountStatus> status, ChunkIo reading, Waiting time, BooleanSupplier readOnly,
+            IntFunction<Executor> readers) {
+        this.readers = readers;
         this.mount = mount;
         this.status = status;
         this.reading = reading;
@@ -90,6 +103,7 @@ final class ScrubView {
         status = live.status;
         reading = live.reading;
         time = live.time;
+        readers = live.readers;
         readOnly = () -> true;
         closed = live.closed;
         client = live.client;
@@ -187,6 +201,16 @@ final class ScrubView {
             time.park(LOOK_AGAIN.toNanos());
         }
         throw new CancellationException("the mount has ended");
+    }
+
+    private static IntFunction<Executor> threadForEachDevice() {
+        var threads = new ConcurrentHashMap<Integer, Executor>();
+        return nr -> threads.computeIfAbsent(nr, _ -> Threads.pool("cairn-scrub-read-" + nr, 1));
+    }
+
+    /// Carries out the reads of all sweeps at a device one after the other, so that its head does not move back and forth among them.
+    Executor readerOf(int device) {
+        return readers.apply(device);
     }
 
     /// False while the copy's device is out.

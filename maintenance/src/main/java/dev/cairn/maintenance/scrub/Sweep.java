@@ -7,6 +7,8 @@ import dev.cairn.proto.Swept;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
 
 /// Divides the reading of one device into short steps, [Window] by window. It changes nothing and judges nothing: a block that
 /// does not match may have been freed since the window was collected, so it is only a suspect for the [Inspection].
@@ -22,7 +24,8 @@ final class Sweep {
 
     final long id;
     private final ScrubView live;
-    private final MemorySegment buffer = Arena.ofAuto().allocate(Window.PIECE_BYTES_MAX, Sizes.BLOCK_BYTES);
+    private final MemorySegment buffer = Arena.ofAuto().allocate(2L * Window.PIECE_BYTES_MAX, Sizes.BLOCK_BYTES);
+    private final Map<Integer, Long> outSinceNanos = new HashMap<>();
     private volatile long usedNanos;
     private Window window;
     private ScrubProgress.Builder reached;
@@ -45,17 +48,12 @@ final class Sweep {
         if (reached == null) {
             reached = order.getDisk().getResume().toBuilder();
             window = new Window(live, order.getDisk(), reached.build(), window);
-            reader = new WindowReader(live, window, reached, buffer);
+            reader = new WindowReader(live, window, reached, buffer, outSinceNanos);
         }
         var result = Swept.newBuilder();
         switch (phase()) {
             case COLLECTING -> window.collect(heapBytesMax, bytesMax * WINDOW_STEPS, untilNanos);
-            case READING -> {
-                do {
-                    reader.readNext(result, order.getSkips());
-                } while (reader.hasNext() && result.getShareBytes() < bytesMax && result.getSuspectsCount() == 0
-                        && !result.getIsOut() && live.nowNanos() - untilNanos < 0);
-            }
+            case READING -> reader.read(result, order.getSkips(), new WindowReader.Limits(bytesMax, heapBytesMax, untilNanos));
             case REPORTING_SOUND_FILES -> {
                 while (!window.files.isEmpty() && result.getSoundCount() < FILES_PER_STEP) {
                     result.addSound(window.files.remove().take());

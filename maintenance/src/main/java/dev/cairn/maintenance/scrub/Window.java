@@ -37,13 +37,19 @@ final class Window {
     /// So many extents of a file decide which machine hashes it.
     private static final int SAMPLED_EXTENTS = 16;
 
-    /// Consecutive blocks in one copy.
+    /// Consecutive blocks in one replica, or in the fragments of one code.
     ///
+    /// @param copy       the replica, or the leader of the fragments
+    /// @param sources    the copies that are read
     /// @param order      pieces are read in this order. It is the offset on the device, unless a digest needs another piece first
     /// @param shareBytes its size divided by the number of copies, so that progress counts each block once
-    record Piece(Copy copy, long block, int bytes, long order, int shareBytes, Contents contents) {
+    record Piece(Copy copy, List<Copy> sources, long block, int bytes, long order, int shareBytes, Contents contents) {
         long deviceOffset() {
             return copy.byteOffset(block);
+        }
+
+        long deviceEnd() {
+            return deviceOffset() + bytes / copy.k();
         }
     }
 
@@ -66,8 +72,9 @@ final class Window {
     /// Where the next window begins.
     final ScrubProgress.Builder end;
     final int snapshotNr;
+    final DiskScrub disk;
     private final ScrubView live;
-    private final DiskScrub disk;
+    private final FragmentLeaders leaders;
     /// Null when the snapshot has been deleted.
     private final ScrubView view;
     private ScrubView newerView;
@@ -77,6 +84,8 @@ final class Window {
     private KeySearch.Walk candidates;
     private Inode inode;
     private SweptFile file;
+    /// Of the file's present extent, with all its fragments.
+    private Route unfolded;
     private long heapBytes;
     private long shareBytes;
     private long skippedInos;
@@ -87,6 +96,7 @@ final class Window {
     Window(ScrubView live, DiskScrub disk, ScrubProgress from, Window before) {
         this.live = live;
         this.disk = disk;
+        leaders = before != null ? before.leaders : live.map(map -> new FragmentLeaders(disk, map));
         end = from.toBuilder();
         snapshotNr = from.getSnapshot();
         view = live.inOrNull(snapshotNr);
@@ -234,7 +244,10 @@ final class Window {
 
     private void add(Route route, Copy copy, int bytes, long order, Contents contents) {
         int share = contents instanceof ForDigest ? 0 : Math.ceilDiv(bytes, copyCount(route));
-        pieces.add(new Piece(copy, route.blocks().start(), bytes, order, share, contents));
+        var sources = FragmentLeaders.readWith(copy, unfolded);
+        // Neighbours share one list.
+        sources = !pieces.isEmpty() && pieces.getLast().sources.equals(sources) ? pieces.getLast().sources : sources;
+        pieces.add(new Piece(copy, sources, route.blocks().start(), bytes, order, share, contents));
         heapBytes += PIECE_HEAP_BYTES + (long) bytes / BLOCK * Long.BYTES;
         shareBytes += pieces.getLast().shareBytes;
     }
@@ -271,7 +284,8 @@ final class Window {
             leaveFile();
             return;
         }
-        var route = live.route(Role.DATA, extent.blocks());
+        unfolded = live.route(Role.DATA, extent.blocks());
+        var route = live.map(map -> leaders.fold(unfolded, map));
         var part = extent.slice(extent.first(), extent.first() + route.blocks().count());
         var own = ownCopies(route);
         if (copyCount(route) == 0) {

@@ -1,11 +1,14 @@
 package dev.cairn.maintenance.scrub;
 
+import static dev.cairn.maintenance.scrub.DiskPassCore.PATIENCE;
+
 import dev.cairn.allocator.ExtentSet;
-import dev.cairn.block.DeviceException;
 import dev.cairn.block.Extent;
+import dev.cairn.chunks.Copy;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.maintenance.scrub.SweepRead.Outcome;
 import dev.cairn.maintenance.scrub.Window.ForDigest;
 import dev.cairn.maintenance.scrub.Window.OfFile;
 import dev.cairn.maintenance.scrub.Window.OfRun;
@@ -14,7 +17,10 @@ import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.Swept;
 import dev.cairn.transaction.Errno;
 import java.lang.foreign.MemorySegment;
+import java.util.ArrayDeque;
+import java.util.BitSet;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -26,77 +32,153 @@ final class WindowReader {
     private static final Logger LOG = LoggerFactory.getLogger(WindowReader.class);
     /// A disk passes over such a gap in less time than another request takes.
     private static final int GAP_BYTES_MAX = 64 << 10;
+    /// From one disk. It takes longer than two seeks.
+    private static final int READ_BYTES_MAX = 4 << 20;
+    /// Each read under way may lengthen a step by a seek.
+    private static final int READS_MAX = 8;
+
+    /// What one step may take.
+    record Limits(long shareBytes, long memoryBytes, long untilNanos) {}
 
     private final ScrubView live;
     private final Window window;
     private final ScrubProgress.Builder reached;
     private final MemorySegment buffer;
+    private final Map<Integer, Long> outSinceNanos;
     private int next;
+    /// A read of the pieces from `next` up to this one has failed. They become suspects when their devices are in again.
+    private int failedEnd;
 
-    /// @param reached the sweep's cursor, which each read advances
-    WindowReader(ScrubView live, Window window, ScrubProgress.Builder reached, MemorySegment buffer) {
+    /// @param reached       the sweep's cursor, which each read advances
+    /// @param outSinceNanos by other device, since when the sweep has found it out
+    WindowReader(ScrubView live, Window window, ScrubProgress.Builder reached, MemorySegment buffer, Map<Integer, Long> outSinceNanos) {
         this.live = live;
         this.window = window;
         this.reached = reached;
         this.buffer = buffer;
+        this.outSinceNanos = outSinceNanos;
     }
 
     boolean hasNext() {
         return next < window.pieces.size();
     }
 
-    /// The next pieces that one transfer can bring.
-    private List<Piece> neighbours() {
-        var first = window.pieces.get(next);
-        int end = next + 1;
+    /// Makes one step, and reads ahead within it. So the disks work while the sweep computes, and rest between steps.
+    void read(Swept.Builder result, boolean skips, Limits limits) {
+        var reads = new ArrayDeque<SweepRead>();
+        int begun = next;
+        long shareBytes = 0;
+        try {
+            result.setIsOut(awaitsOthers(window.pieces.get(next), skips));
+            for (boolean goesOn = true; !result.getIsOut() && (goesOn || !reads.isEmpty()); ) {
+                if (goesOn && hasRoom(reads, limits)) {
+                    var pieces = begun < failedEnd ? window.pieces.subList(begun, failedEnd) : neighbours(begun, limits);
+                    reads.add(new SweepRead(live, pieces, begun < failedEnd ? List.of() : sources(pieces)));
+                    begun += pieces.size();
+                    shareBytes += pieces.stream().mapToLong(Piece::shareBytes).sum();
+                } else {
+                    try (var read = reads.remove()) {
+                        result.setIsOut(!finish(read, result, skips));
+                    }
+                }
+                goesOn = begun < window.pieces.size() && shareBytes < limits.shareBytes && result.getSuspectsCount() == 0
+                        && live.nowNanos() - limits.untilNanos < 0;
+            }
+        } finally {
+            reads.forEach(SweepRead::close);
+        }
+    }
+
+    private static boolean hasRoom(ArrayDeque<SweepRead> reads, Limits limits) {
+        return reads.isEmpty() || (reads.size() < READS_MAX && reads.stream().mapToLong(SweepRead::memoryBytes).sum() < limits.memoryBytes);
+    }
+
+    /// The pieces from this one on that one read of each device can bring.
+    private List<Piece> neighbours(int from, Limits limits) {
+        var first = window.pieces.get(from);
+        long spanMax = Math.clamp(Math.min(limits.shareBytes, limits.memoryBytes / 2) / Math.max(1, first.sources().size()),
+                Window.PIECE_BYTES_MAX / first.copy().k(), READ_BYTES_MAX);
+        int end = from + 1;
         for (; end < window.pieces.size(); end++) {
-            var before = window.pieces.get(end - 1);
             var piece = window.pieces.get(end);
-            long gap = piece.deviceOffset() - before.deviceOffset() - before.bytes();
-            if (!piece.copy().equals(first.copy()) || gap < 0 || gap > GAP_BYTES_MAX || span(first, piece) > buffer.byteSize()) {
+            long gap = piece.deviceOffset() - window.pieces.get(end - 1).deviceEnd();
+            if (!piece.copy().equals(first.copy()) || !piece.sources().equals(first.sources()) || gap < 0 || gap > GAP_BYTES_MAX
+                    || piece.deviceEnd() - first.deviceOffset() > spanMax) {
                 break;
             }
         }
-        return window.pieces.subList(next, end);
+        return window.pieces.subList(from, end);
     }
 
-    private static long span(Piece first, Piece last) {
-        return last.deviceOffset() + last.bytes() - first.deviceOffset();
-    }
-
-    void readNext(Swept.Builder result, boolean skips) {
-        var pieces = neighbours();
+    /// A digest needs only enough fragments to decode.
+    private List<Copy> sources(List<Piece> pieces) {
         var first = pieces.getFirst();
-        var bytes = buffer.asSlice(0, span(first, pieces.getLast()));
-        try {
-            if (first.contents() instanceof ForDigest) {
-                // The other device's own pass waits for it, and reports what is wrong with it.
-                boolean wanted = pieces.stream().anyMatch(piece -> piece.contents() instanceof ForDigest part && part.file().hashes());
-                bytes = wanted && live.readCopy(first.copy(), first.block(), bytes) ? bytes : null;
-            } else if (live.readCopy(first.copy(), first.block(), bytes)) {
-                result.setReadBytes(result.getReadBytes() + bytes.byteSize());
-            } else {
-                if (skips) {
-                    long blocks = pieces.stream().mapToLong(Piece::bytes).sum() / first.copy().space().blockBytes();
-                    reached.setAwayBlocks(reached.getAwayBlocks() + blocks);
-                    next += pieces.size();
-                }
-                result.setIsOut(!skips);
-                return;
-            }
-        } catch (DeviceException e) {
-            LOG.debug("a read has failed, and the inspection repeats it", e);
-            bytes = null;
+        if (!(first.contents() instanceof ForDigest)) {
+            return first.sources();
         }
-        for (var piece : pieces) {
-            check(piece, bytes == null ? null : bytes.asSlice(piece.deviceOffset() - first.deviceOffset(), piece.bytes()), result);
-            result.setShareBytes(result.getShareBytes() + piece.shareBytes());
-        }
-        next += pieces.size();
+        boolean wanted = pieces.stream().anyMatch(piece -> piece.contents() instanceof ForDigest part && part.file().hashes());
+        return wanted ? live.map(map -> first.sources().stream().filter(map::isIn).limit(first.copy().k()).toList()) : List.of();
     }
 
-    /// @param bytes null when the device has failed
-    private void check(Piece piece, @Nullable MemorySegment bytes, Swept.Builder result) {
+    /// The pass waits for its own device. The sweep waits as long for the other devices with fragments of a piece.
+    private boolean awaitsOthers(Piece piece, boolean skips) {
+        if (!piece.copy().isFragment() || piece.contents() instanceof ForDigest) {
+            return false;
+        }
+        var out = outNow(piece);
+        piece.sources().stream().filter(copy -> !out.contains(copy)).forEach(copy -> outSinceNanos.remove(copy.device()));
+        return awaits(out, skips);
+    }
+
+    private List<Copy> outNow(Piece piece) {
+        return live.map(map -> piece.sources().stream().filter(copy -> map.device(copy.device()) != null && !map.isIn(copy)).toList());
+    }
+
+    private boolean awaits(List<Copy> out, boolean skips) {
+        long nowNanos = live.nowNanos();
+        boolean waits = false;
+        for (var copy : out) {
+            waits |= isOwn(copy) || nowNanos - outSinceNanos.computeIfAbsent(copy.device(), _ -> nowNanos) < PATIENCE.toNanos();
+        }
+        return waits && !skips;
+    }
+
+    private boolean isOwn(Copy copy) {
+        return copy.device() == window.disk.getDevice();
+    }
+
+    /// Returns false when the pieces have to wait for a device.
+    private boolean finish(SweepRead read, Swept.Builder result, boolean skips) {
+        var first = read.pieces.getFirst();
+        boolean failed = next < failedEnd || !read.copies(Outcome.FAILED).isEmpty();
+        boolean hasBytes = !failed && Copy.areDecodable(read.copies(Outcome.READ));
+        // The other device's own pass waits for a piece of a digest, and reports what is wrong with it.
+        if (!(first.contents() instanceof ForDigest)) {
+            var out = failed && first.copy().isFragment() ? outNow(first) : read.copies(Outcome.OUT);
+            if (awaits(out, skips)) {
+                failedEnd = failed ? next + read.pieces.size() : 0;
+                return false;
+            }
+            // The server has another device verified again after such an outage.
+            if (out.stream().anyMatch(copy -> isOwn(copy) || window.disk.getVerifyVersion() == 0) || !(hasBytes || failed)) {
+                long blocks = read.pieces.stream().mapToLong(Piece::bytes).sum() / first.copy().space().blockBytes();
+                reached.setAwayBlocks(reached.getAwayBlocks() + blocks);
+            }
+            result.setReadBytes(result.getReadBytes() + read.copies(Outcome.READ).size() * read.spanBytes());
+        }
+        for (var piece : read.pieces) {
+            if (hasBytes || failed || piece.contents() instanceof ForDigest) {
+                var differing = new BitSet();
+                check(piece, hasBytes ? read.blocks(piece, buffer, differing) : null, differing, result);
+                result.setShareBytes(result.getShareBytes() + piece.shareBytes());
+            }
+        }
+        next += read.pieces.size();
+        return true;
+    }
+
+    /// @param bytes null when a device has failed
+    private void check(Piece piece, @Nullable MemorySegment bytes, BitSet differing, Swept.Builder result) {
         switch (piece.contents()) {
             case OfRun(var block) -> {
                 if (bytes == null || !block.check().test(bytes)) {
@@ -107,7 +189,7 @@ final class WindowReader {
                 boolean matches = bytes != null && Scrubbing.matches(bytes, sums);
                 var all = new Extent(first, sums.length);
                 var suspects = bytes == null || (leads && Scrubbing.lacksAny(sums)) ? List.of(all)
-                        : matches ? List.<Extent>of() : mismatches(first, bytes, sums);
+                        : matches && differing.isEmpty() ? List.<Extent>of() : mismatches(first, bytes, sums, differing);
                 suspects.forEach(bad -> result.addSuspects(file.suspect(bad.start(), bad.count()).setSnapshot(window.snapshotNr)));
                 if (leads) {
                     (suspects.isEmpty() ? List.of(all) : new ExtentSet(suspects).outside(all))
@@ -122,10 +204,11 @@ final class WindowReader {
     }
 
     /// The inspection reads a damaged range block by block, so it gets no sound ones.
-    private static List<Extent> mismatches(long first, MemorySegment bytes, long[] sums) {
+    private static List<Extent> mismatches(long first, MemorySegment bytes, long[] sums, BitSet differing) {
         var bad = new ExtentSet();
         for (int i = 0; i < sums.length; i++) {
-            if (!Scrubbing.matches(bytes.asSlice((long) i * Sizes.BLOCK_BYTES, Sizes.BLOCK_BYTES), new long[] {sums[i]})) {
+            if (differing.get(i)
+                    || !Scrubbing.matches(bytes.asSlice((long) i * Sizes.BLOCK_BYTES, Sizes.BLOCK_BYTES), new long[] {sums[i]})) {
                 bad.add(first + i, 1);
             }
         }
