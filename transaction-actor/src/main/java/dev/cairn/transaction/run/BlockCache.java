@@ -39,6 +39,7 @@ public final class BlockCache {
         final BlockCache cache;
         final long runId;
         final Key lastKey;
+        final FilterDemand filterDemand = new FilterDemand();
         private final int size;
         /// Let go of by [#retain]: nothing will come here any more.
         volatile boolean dropped;
@@ -121,6 +122,13 @@ public final class BlockCache {
 
     /// The block if it is in memory or held by the operation, else null.
     Decoded get(Run run, int ordinal, Needs needs) {
+        var block = peek(run, ordinal, needs);
+        if (block == null) misses.increment();
+        return block;
+    }
+
+    /// As [#get], for a block that the caller can do without: its absence is no miss.
+    Decoded peek(Run run, int ordinal, Needs needs) {
         var entries = run.slots(this).entries;
         if (entries != null) {
             var entry = entries[ordinal];
@@ -132,8 +140,7 @@ public final class BlockCache {
         }
         var held = needs.held(run, ordinal);
         if (held == null) held = substitutes.get(run, ordinal);
-        if (held == null) misses.increment();
-        else hits.increment();
+        if (held != null) hits.increment();
         return held;
     }
 
@@ -362,6 +369,7 @@ public final class BlockCache {
             bytes += slots.weight();
         }
         if (slots.entries[ordinal] != null) return;
+        if (block instanceof BloomBlock) slots.filterDemand.filterRead();
         var entry = new Entry(block, slots, ordinal);
         slots.entries[ordinal] = entry;
         slots.used++;

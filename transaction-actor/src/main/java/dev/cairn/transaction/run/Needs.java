@@ -87,6 +87,10 @@ public final class Needs {
         failures.merge(new BlockId(need.run.id, need.ordinal), 1, Integer::sum);
     }
 
+    boolean hasFailures() {
+        return !failures.isEmpty();
+    }
+
     boolean isDamaged(Need need) {
         if (need.ordinal < need.run.dataBlocks && need.run.dataBlocks > 1 && need.index == null) return false;
         return !failures.isEmpty() && failures.getOrDefault(new BlockId(need.run.id, need.ordinal), 0) >= FAILURES_THAT_PROVE_DAMAGE;

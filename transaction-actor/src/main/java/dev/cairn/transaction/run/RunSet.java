@@ -237,44 +237,48 @@ public final class RunSet {
 
     /// @return where the item is in its block, which the view of `needs` shows then; or [#ABSENT] or [#MISSING]
     private static int probe(Run run, Key key, long hash, BlockCache cache, Needs needs) {
-        ItemBlock block;
-        if (run.inline != null) {
-            block = run.inline;
-        } else {
-            int ordinal = 0;
-            RunIndex index = null;
-            if (run.dataBlocks > 1) {
-                boolean missing = false;
-                if (run.bloomBlocks > 0) {
-                    int bloomAt = run.bloomOrdinal(hash);
-                    var bloom = (BloomBlock) cache.get(run, bloomAt, needs);
-                    if (bloom == null) {
-                        needs.note(run, bloomAt);
-                        missing = true;
-                    } else if (!bloom.mayContain(hash)) {
-                        return ABSENT;
-                    }
-                }
-                index = (RunIndex) cache.get(run, run.indexOrdinal(), needs);
-                if (index == null) {
-                    needs.note(run, run.indexOrdinal());
-                    missing = true;
-                }
-                if (missing) return MISSING;
-                ordinal = index.blockOf(key);
-                if (ordinal < run.trimmed) return ABSENT;
-            }
-            block = cache.items(run, ordinal, index, needs);
-            if (block == null) {
-                needs.note(run, ordinal, index);
-                return MISSING;
-            }
+        boolean lacksFilter = false;
+        if (run.bloomBlocks > 0) {
+            var bloom = (BloomBlock) cache.peek(run, run.bloomOrdinal(hash), needs);
+            if (bloom != null && !bloom.mayContain(hash)) return ABSENT;
+            lacksFilter = bloom == null;
+        }
+        var index = run.dataBlocks == 1 ? null : (RunIndex) cache.get(run, run.indexOrdinal(), needs);
+        if (index == null && run.dataBlocks > 1) {
+            needs.note(run, run.indexOrdinal());
+            return lacksFilter && (FilterDemand.comesWithIndex(run) || needs.hasFailures()) ? noteFilter(run, hash, cache, needs) : MISSING;
+        }
+        int ordinal = index == null ? 0 : index.blockOf(key);
+        if (ordinal < run.trimmed) return ABSENT;
+        var block = run.inline != null ? run.inline : cache.items(run, ordinal, index, needs);
+        if (block == null) {
+            if (lacksFilter && (needs.hasFailures() || run.slots(cache).filterDemand.isDue(run))) return noteFilter(run, hash, cache, needs);
+            needs.note(run, ordinal, index);
+            return MISSING;
         }
         int at = block.lowerBound(key);
-        if (at < block.count() && block.compare(at, key) == 0) needs.view().show(block, at);
-        else if (at > 0 && block.gapFollows(at - 1)) needs.view().show(IN_GAP, 0);
-        else return ABSENT;
+        if (at < block.count() && block.compare(at, key) == 0) {
+            // The item may only mark the start of a gap.
+            if (lacksFilter && block.lost(at)) return noteFilter(run, hash, cache, needs);
+            needs.view().show(block, at);
+        } else if (at > 0 && block.gapFollows(at - 1)) {
+            // The filter may know that the damaged block has not held the key.
+            if (lacksFilter) return noteFilter(run, hash, cache, needs);
+            needs.view().show(IN_GAP, 0);
+        } else {
+            if (lacksFilter && needs.held(run, ordinal) != null) run.slots(cache).filterDemand.readInVain(ordinal);
+            return ABSENT;
+        }
         return at;
+    }
+
+    /// Asks for the whole filter, which costs one seek as its one needed block would.
+    private static int noteFilter(Run run, long hash, BlockCache cache, Needs needs) {
+        needs.note(run, run.bloomOrdinal(hash));
+        int first = run.indexOrdinal() + run.indexBlocks;
+        for (int ordinal = first; ordinal < first + run.bloomBlocks; ordinal++)
+            if (cache.peek(run, ordinal, needs) == null) needs.noteAhead(run, ordinal);
+        return MISSING;
     }
 
     /// A walk over the newest versions from `first` to `last`, both included; deletions are shown. Belongs to the attempt.
