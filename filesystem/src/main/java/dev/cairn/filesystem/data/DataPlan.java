@@ -6,6 +6,7 @@ import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Mapping;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.DataPin;
 import java.util.ArrayList;
 import java.util.List;
@@ -79,6 +80,8 @@ public final class DataPlan {
     int extentsTouched;
     /// The replaced block that the finish parks instead of freeing it, or null: see [ScratchWrites].
     Mapping toPark;
+    /// See [#allowCoarseMtime]; null if the write has to move mtime.
+    private Time tickBegan;
 
     public long ino() {
         return ino;
@@ -103,6 +106,18 @@ public final class DataPlan {
     /// What the plan's reads have found in the copies of its blocks.
     public Findings copies() {
         return copies;
+    }
+
+    /// Lets the finish of a write keep an mtime from the present tick of the kernel's coarse clock, as a local file system would.
+    public void allowCoarseMtime(Time coarseNow) {
+        tickBegan = coarseNow;
+    }
+
+    /// Only an append to a file of the open transaction keeps its mtime. Then no other mount has seen that mtime, and the size still
+    /// tells the versions apart.
+    boolean keepsMtime(Inode inode, long seq) {
+        return tickBegan != null && inode.createdSeq == seq && offset >= inode.size && inode.mtimeSec == inode.crtimeSec
+                && inode.mtimeNsec == inode.crtimeNsec && tickBegan.compareTo(new Time(inode.mtimeSec, inode.mtimeNsec)) <= 0;
     }
 
     long end() {
@@ -159,6 +174,7 @@ public final class DataPlan {
         settledBlock = -1;
         extentsTouched = 0;
         toPark = null;
+        tickBegan = null;
     }
 
     /// Null for a block that the write covers whole.

@@ -314,13 +314,17 @@ public final class Writes {
             Inodes.storeUnchanged(tx, inode);
             return Outcome.DONE;
         }
+        if (plan.keepsMtime(inode, tx.seq())) {
+            inode.changed(now);
+        } else {
+            inode.touched(now);
+        }
         if (plan.kind == Kind.WRITE) {
             inode.size = Math.max(inode.size, plan.end());
             inode.zeroFrom = 0;
         }
         Attributes.killPriv(inode, killPriv);
         Xattrs.dropCapability(tx, inode);
-        inode.touched(now);
         Inodes.storeContents(tx, inode);
         return Outcome.DONE;
     }

@@ -10,7 +10,9 @@ import dev.cairn.filesystem.data.Writes;
 import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.transport.Transport;
+import dev.cairn.linux.CoarseClock;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.lang.foreign.MemorySegment;
@@ -76,7 +78,17 @@ final class Writing implements WriteCaller {
     @Override
     public Outcome run(OperationKind kind, DataPlan plan, Function<Tx, Outcome> attempt) {
         if (kind != OperationKind.FINISH_WRITE) return request.run(kind, attempt, _ -> notePages());
-        return request.runLive(kind, plan.pin(), attempt, outcome -> finished(plan, outcome));
+        return request.runLive(kind, plan.pin(), tx -> {
+            keepPagesCached(plan);
+            return attempt.apply(tx);
+        }, outcome -> finished(plan, outcome));
+    }
+
+    /// The kernel of a shared mount drops a file's pages at each new mtime, also the whole pages that it has just written.
+    private void keepPagesCached(DataPlan plan) {
+        if (!calls.settings.cache().shared() || !request.locksPages() || offset + bytes < Sizes.BLOCK_BYTES) return;
+        var coarseNow = CoarseClock.now();
+        plan.allowCoarseMtime(new Time(coarseNow.getEpochSecond(), coarseNow.getNano()));
     }
 
     @Override
