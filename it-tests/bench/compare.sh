@@ -1,37 +1,42 @@
 #!/usr/bin/env bash
 # Runs fsbench and views on Cairn and on other file systems, and prints one table of medians.
 #
-#   it-tests/bench/compare.sh [-a] [-j] [-n FILES] [-p PROCS] [-m MIB] [-t TURNS] [-u WARM_UPS] [-r ROUNDS] [-w WORK] [KIND[:NAME=LAUNCHER] ...]
+#   it-tests/bench/compare.sh [-a] [-i] [-j] [-n FILES] [-p PROCS] [-m MIB] [-t TURNS] [-u WARM_UPS] [-r ROUNDS] [-w WORK] [KIND[:NAME=LAUNCHER] ...]
 #
-#   one       a volume of 'cairn up'
+#   one       a volume of plain 'cairn up', which only one machine can mount
+#   device    a volume of 'cairn up --device', which other machines can join
 #   slots     three slots with shared devices, and a fourth node that they serve; no measured mount is on the server's node
 #   copies    three machines with a disk each and two copies; no measured mount is on the server's node
+#   parity    the same with 'cairn copies --data 2+1'; only streams are measured
 #   witness   two such machines and a witness, so the measured mount has a local copy of everything
 #   copy      the same with one copy of data, measured on the witness, so that copy is remote
 #   repair    as 'copies', while the server's disk is replaced: in turns with that repair throttled to nothing, and at its default rate
+#   cephfs    CephFS with two copies, and its streams with 2+1 (see cephfs.sh)
 #   moosefs   MooseFS with two copies (see moosefs.sh)
 #   ceiling   a FUSE file system in memory, written in C++
 #   plain     a directory of the disk itself
 #
-# The default is 'one slots', and 'moosefs' if that is installed. 'slots:old=/opt/cairn-0.2/cairn' measures another build.
+# The default is 'one slots', and the peers that are installed. 'slots:old=/opt/cairn-0.2/cairn' measures another build.
 # WORK is a directory on the disk to measure (default: /tmp). Needs root and a C compiler. Leaves nothing behind.
 #
 # One kind runs at a time, because idle nodes cost CPU time. Its first rounds warm up caches and compilers, and are not counted.
+# A kind without a JVM gets only one such round. Before smallcold, seqread and randread4k, file contents leave the caches of clients,
+# servers and kernel, while names and attributes stay. So WORK must not be in memory.
 # With -a all kinds run at once and take turns, so that a change in the machine's speed hits them alike. A cluster comes last.
-# With -j the kinds with two mounts run jobs.py too. Without -a, a last row then has the CPU time of an idle node in ms a second.
+# With -j the kinds with two mounts run jobs.py too. With -i and without -a, a last row has the CPU time of an idle node in ms a second.
 # A further kind is a function start_KIND, which mounts below $at and names each thing to measure with 'column'.
 set -euo pipefail
 
-files=1000 procs=1 mib=128 turns=20 warm_ups=1 rounds=3 parent=/tmp at_once=false jobs_too=false
-while getopts ajn:p:m:t:u:r:w: option; do
+files=1000 procs=1 mib=128 turns=20 warm_ups=1 rounds=3 parent=/tmp at_once=false idle_too=false jobs_too=false
+while getopts aijn:p:m:t:u:r:w: option; do
     case $option in
         n) files=$OPTARG ;; p) procs=$OPTARG ;; m) mib=$OPTARG ;; t) turns=$OPTARG ;; r) rounds=$OPTARG ;; w) parent=$OPTARG ;;
-        u) warm_ups=$OPTARG ;; a) at_once=true ;; j) jobs_too=true ;;
+        u) warm_ups=$OPTARG ;; a) at_once=true ;; i) idle_too=true ;; j) jobs_too=true ;;
         *) exit 2 ;;
     esac
 done
 shift $((OPTIND - 1))
-[ $# -gt 0 ] || set -- one slots $(command -v mfsmaster >/dev/null && echo moosefs)
+[ $# -gt 0 ] || set -- one slots $(command -v ceph-fuse >/dev/null && echo cephfs) $(command -v mfsmaster >/dev/null && echo moosefs)
 
 here=$(dirname "$(readlink -f "$0")")
 work=$(mktemp -d "$parent/cairn-bench.XXXXXX")
@@ -40,7 +45,13 @@ running=$work/running
 # NAME DIR [OTHER [FIRST]]: fsbench runs in DIR, after the command FIRST. If another mount shows the same directory as OTHER, views runs
 # between the two.
 column() {
-    columns+=("$1${build:+/$build}") directories+=("$2") others+=("${3-}") firsts+=("${4-}")
+    columns+=("$1${build:+/$build}") directories+=("$2") others+=("${3-}") firsts+=("${4-}") homes+=("$at") prefixes+=('')
+}
+
+# NAME DIR
+column_of_streams() {
+    column "$@"
+    prefixes[-1]=seq
 }
 
 # Runs a command, and shows its output only if it fails.
@@ -53,6 +64,13 @@ start_one() {
     mkdir "$at/mount"
     quietly "$cairn" up --state "$at/state" --meta-size 2G --data-size 8G "$at/mount"
     column one "$at/mount"
+}
+
+start_device() {
+    mkdir "$at/mount"
+    truncate -s 10G "$at/disk"
+    quietly "$cairn" up --state "$at/state" --device "$at/disk" "$at/mount"
+    column device "$at/mount"
 }
 
 start_slots() {
@@ -101,6 +119,11 @@ start_copies() {
     column copies "$at/mount${clients[0]}" "$at/mount${clients[1]}"
 }
 
+start_parity() {
+    cluster 2+1
+    column_of_streams parity "$at/mount${clients[0]}"
+}
+
 start_copy() {
     cluster 1 --witness
     column copy "$at/mount2"
@@ -140,6 +163,13 @@ start_repair() {
     column repair "$at/mount${clients[0]}" '' 'repair_at 200M'
 }
 
+start_cephfs() {
+    "$here/cephfs.sh" up "$at/cephfs" || { tail "$at/cephfs/setup.log" >&2; return 1; }
+    ceph-fuse --version >&2
+    column cephfs "$at/cephfs/a/two" "$at/cephfs/b/two"
+    column_of_streams cephfs-2+1 "$at/cephfs/a/coded"
+}
+
 start_moosefs() {
     "$here/moosefs.sh" up "$at/moosefs"
     column moosefs "$at/moosefs/a/two" "$at/moosefs/b/two"
@@ -166,6 +196,7 @@ stop() {
         umount -c -i -l "$mount"
     done
     for at in "$running"/*; do
+        if [ -d "$at/cephfs" ]; then "$here/cephfs.sh" down "$at/cephfs" || true; fi
         if [ -d "$at/moosefs" ]; then "$here/moosefs.sh" down "$at/moosefs" || true; fi
         if [ -d "$at/ceiling" ]; then umount "$at/ceiling" || true; fi
     done
@@ -173,11 +204,13 @@ stop() {
     rm -rf --one-file-system "$running"
 }
 
-# COLUMN DIR OTHER: prints lines of column, row and value.
+# COLUMN DIR OTHER HOME PREFIX: prints lines of column, row and value.
 measure() {
+    local cold=(-c "'$here/drop-caches.py' '$2' '$4'")
+    [ "$1" != ceiling ] || cold=()
     # While a node's clients are busy, and some 30 ms longer, it asks the machine's CPUs to wake promptly.
     sleep 0.1
-    "$work/fsbench" -n "$files" -p "$procs" -m "$mib" "$2" | awk -v column="$1" 'NR > 1 { print column, $1, $4 }'
+    "$work/fsbench" -n "$files" -p "$procs" -m "$mib" -o "$5" "${cold[@]}" "$2" | awk -v column="$1" 'NR > 1 { print column, $1, $4 }'
     if [ -n "$3" ] && [ "$turns" -gt 0 ]; then
         # The exit code 1 says that some look was stale, which the table shows. MooseFS sometimes fails the last kind of turn.
         { "$work/views" -n "$turns" "$2" "$3" || [ $? = 1 ] || echo "views has failed on $1; its last rows lack this round" >&2; } |
@@ -236,7 +269,7 @@ cc -O2 -o "$work/views" "$here/views.c"
 
 for kind in "$@"; do
     shift
-    [ -d "$running" ] || columns=() directories=() others=() firsts=() replacing=''
+    [ -d "$running" ] || columns=() directories=() others=() firsts=() homes=() prefixes=() replacing=''
     build='' cairn=$here/../../cairn at=$running/$#
     if [[ $kind == *:*=* ]]; then
         cairn=${kind#*=} build=${kind%%=*} build=${build#*:} kind=${kind%%:*}
@@ -245,13 +278,14 @@ for kind in "$@"; do
     "start_$kind"
     if $at_once && [ $# -gt 0 ]; then continue; fi
     for ((round = 1 - warm_ups; round <= rounds; round++)); do
+        if [ $round -lt 0 ] && [ -z "$(node_pids)" ]; then continue; fi
         for i in "${!columns[@]}"; do
             ${firsts[i]}
-            measure "${columns[i]}" "${directories[i]}" "${others[i]}" >"$work/round"
+            measure "${columns[i]}" "${directories[i]}" "${others[i]}" "${homes[i]}" "${prefixes[i]}" >"$work/round"
             if [ $round -gt 0 ]; then cat "$work/round" >>"$work/results"; fi
         done
     done
-    if $jobs_too && ! $at_once && [ -n "$(node_pids)" ]; then measure_idle >>"$work/results"; fi
+    if $idle_too && ! $at_once && [ -n "$(node_pids)" ]; then measure_idle >>"$work/results"; fi
     stop
     echo "$kind${build:+/$build} is done after $SECONDS s" >&2
 done
