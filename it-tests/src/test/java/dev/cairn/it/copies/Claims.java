@@ -17,6 +17,7 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.function.Function;
+import java.util.function.Predicate;
 
 /// Holds what `status` says against the disks: takes away what `survives` says may go, and reads everything from what is durable on the
 /// rest. Damage excuses a failure only if no reader or probe has met it, or if all copies are bad, which the reader is told by EIO.
@@ -46,26 +47,30 @@ final class Claims {
             return;
         }
         boolean machines = history.random.nextBoolean();
-        Function<VolumeDevice, Object> unit = machines ? VolumeDevice::getNodeId : VolumeDevice::getNr;
+        Function<VolumeDevice, Object> unit = machines ? device -> history.disk(device.getUuid()).node.id : VolumeDevice::getNr;
         var units = new ArrayList<>(oracle.map.devices().stream().filter(device -> !device.getOut()).map(unit).distinct().toList());
         Collections.shuffle(units, history.random);
         var gone = units.subList(0, machines ? said.getSurvivesMachines() : said.getSurvivesDevices());
         history.count(gone.isEmpty() ? "claims of no loss" : "claims of survival");
-        var map = oracle.map.toMessage().toBuilder();
-        var media = new HashMap<Integer, BlockDevice>();
-        for (var device : map.getDevicesBuilderList()) {
-            device.setOut(device.getOut() || gone.contains(unit.apply(device.build())));
-            var disk = history.disk(device.getUuid());
-            media.put(device.getNr(), disk.direct(disk.durable));
-        }
-        var io = ChunkIo.of(ChunkMap.of(map.build()), media);
+        var io = without(device -> device.getOut() || gone.contains(unit.apply(device)));
         for (var block : oracle.blocks()) {
             var left = io.chunks().route(block.space(), block.extent()).targets().stream().map(target -> target.copy()).toList();
-            if (left.isEmpty() || !(reads(io, block) || isExcused(block, left))) {
+            if (!Oracle.suffice(left) || !(reads(io, block) || isExcused(block, left))) {
                 throw new Violation(Kind.FALSE_CLAIM, "it survives %s, but without %s nobody can read %s"
                         .formatted(said.getSurvives(), gone, block));
             }
         }
+    }
+
+    private ChunkIo without(Predicate<VolumeDevice> isGone) {
+        var map = oracle.map.toMessage().toBuilder();
+        var media = new HashMap<Integer, BlockDevice>();
+        for (var device : map.getDevicesBuilderList()) {
+            device.setOut(isGone.test(device.build()));
+            var disk = history.disk(device.getUuid());
+            media.put(device.getNr(), disk.direct(disk.durable));
+        }
+        return ChunkIo.of(ChunkMap.of(map.build()), media);
     }
 
     private boolean canBeRepaired(Chunk chunk) {
@@ -76,13 +81,22 @@ final class Claims {
 
     private boolean isExcused(Block block, List<Copy> left) {
         history.count("failed reads under a claim");
-        return oracle.soundCopies(block).isEmpty() || left.stream().anyMatch(copy -> oracle.disk(copy).erased != null
-                || !oracle.disk(copy).hasMet(Oracle.cell(copy, block.nr()), block));
+        var sound = oracle.soundCopies(block);
+        if (Oracle.suffice(left.stream().filter(sound::contains).toList())) {
+            throw new Violation(Kind.UNREADABLE, "%s is sound in %s, and nobody can read it from %s".formatted(block, sound, left));
+        }
+        return !Oracle.suffice(sound) || left.stream().filter(copy -> !sound.contains(copy))
+                .anyMatch(copy -> oracle.disk(copy).erased != null || !oracle.disk(copy).hasMet(Oracle.cell(copy, block.nr()), block));
     }
 
-    private static boolean reads(ChunkIo io, Block block) {
+    /// From all disks, whether they are in or out.
+    boolean reads(Block block) {
+        return reads(without(_ -> false), block);
+    }
+
+    private boolean reads(ChunkIo io, Block block) {
         try {
-            return io.device(block.space()).readChecked(block.read(false, block::matches)).accepted();
+            return io.device(block.space()).readChecked(block.read(history.cells, false, block::matches)).accepted();
         } catch (DeviceException _) {
             return false;
         }

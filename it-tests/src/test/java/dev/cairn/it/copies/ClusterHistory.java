@@ -3,14 +3,18 @@ package dev.cairn.it.copies;
 import static dev.cairn.it.copies.Scheduler.MILLI;
 import static dev.cairn.it.copies.Scheduler.SECOND;
 
+import dev.cairn.block.BlockDevice;
 import dev.cairn.block.Formats;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.server.persistence.DiskEvidence;
 import dev.cairn.quorum.server.persistence.FirstState;
 import dev.cairn.quorum.server.persistence.RecoveryChoice;
+import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -31,19 +35,21 @@ import java.util.stream.IntStream;
 /// docs/design/simulation.md says what is real, and what is checked.
 class ClusterHistory extends World {
     private static final int DRILLS = 6;
+    /// Mounts keep a quarantine only while 256 MiB are free.
+    private static final int DISK_BYTES = 256 << 20;
     private static final long SETTLES_WITHIN_NANOS = 120 * SECOND;
 
     final Ledger ledger = new Ledger();
     final List<Machine> machines = IntStream.range(0, ADDRESSES).mapToObj(nr -> new Machine(this, nr)).toList();
     /// Programs change nothing that needs a disk.
     boolean onlyEmptyFiles;
-    private final Commands commands = new Commands(this);
+    Quorum original;
+    final Commands commands = new Commands(this);
     private final Operator operator = new Operator(this, commands);
     private final boolean onlyMachine;
     private final boolean rots;
     /// The next write of each of these stamps is garbled on its way.
     private final Set<Integer> toGarble = new HashSet<>();
-    private Quorum original;
     private long lastRid = 0x1000;
     private int drillsLeft;
     private long drillAtNanos;
@@ -53,6 +59,23 @@ class ClusterHistory extends World {
         onlyMachine = seed % 3 == 0;
         rots = seed % 4 == 2;
     }
+
+    boolean playsParity() {
+        return false;
+    }
+
+    void installDisks(List<Machine> members) {
+        for (var machine : members) {
+            IntStream.range(0, onlyMachine ? 3 : 2).forEach(_ -> install(new OwnedDisk(this, machine, DISK_BYTES)));
+        }
+    }
+
+    BlockDevice dataOfAMount(BlockDevice data) {
+        return data;
+    }
+
+    /// The slots have the batch, which has led to this state.
+    void journalled(List<ServerEvent> batch, ServerState state) {}
 
     long newRid() {
         return ++lastRid;
@@ -78,11 +101,6 @@ class ClusterHistory extends World {
     }
 
     @Override
-    int damagedStamp() {
-        return -1;
-    }
-
-    @Override
     boolean wasCommitted(int stamp) {
         return ledger.isOfAFile(stamp);
     }
@@ -100,7 +118,7 @@ class ClusterHistory extends World {
 
     void sending(Link.Transfer transfer) {
         if (!toGarble.isEmpty()) {
-            Arrays.setAll(transfer.stamps, i -> toGarble.remove(transfer.stamps[i]) ? damagedStamp() : transfer.stamps[i]);
+            Arrays.setAll(transfer.stamps, i -> toGarble.remove(transfer.stamps[i]) ? cells.newDamage() : transfer.stamps[i]);
         }
     }
 
@@ -114,7 +132,7 @@ class ClusterHistory extends World {
         return true;
     }
 
-    private void await(String what, BooleanSupplier condition) {
+    void await(String what, BooleanSupplier condition) {
         if (!within(SETTLES_WITHIN_NANOS, condition)) {
             throw new Violation(Kind.STUCK, what + ". The mounts wait for "
                     + machines.stream().filter(Machine::isUp).map(machine -> machine.mount.status().waits()).toList());
@@ -126,11 +144,11 @@ class ClusterHistory extends World {
                 .allMatch(device -> !device.getOut() && device.getOpening() == disk(device.getUuid()).opening);
     }
 
-    private boolean isRepaired(Quorum quorum) {
+    boolean isRepaired(Quorum quorum) {
         return hasAllDisksIn(quorum) && quorum.term.state.chunks().missing().isEmpty();
     }
 
-    private void awaitFsyncs(Quorum quorum) {
+    void awaitFsyncs(Quorum quorum) {
         quorum.running().forEach(machine -> machine.program.fsyncs = 0);
         await("a program does not get on", () -> quorum.running().stream().allMatch(machine -> machine.program.fsyncs > 0));
     }
@@ -148,6 +166,10 @@ class ClusterHistory extends World {
         drillsLeft = 0;
         time.sleep(3 * latencyNanos);
         drill();
+        letTheOperatorErr();
+    }
+
+    void letTheOperatorErr() {
         if (oneIn(4)) {
             operator.retireTheWrongMachine();
         } else if (!oneIn(3)) {
@@ -210,9 +232,9 @@ class ClusterHistory extends World {
         checkTheEnd(next.directory.quorum);
     }
 
-    private void found() {
+    void found() {
         var members = machines.subList(0, onlyMachine ? 1 : 3);
-        members.forEach(machine -> IntStream.range(0, onlyMachine ? 3 : 2).forEach(_ -> install(new OwnedDisk(this, machine))));
+        installDisks(members);
         var geometry = VolumeGeometry.newBuilder().setFormat(Formats.NEWEST).setFsid(FSID).setMetadataFirst(4).setMetadataBlocks(512)
                 .setDataFirst(64).setDataBlocks(16_384).build();
         original = new Quorum(this, FirstState.onDisks(geometry, disks.stream().map(disk -> disk.describe().clearGeneration().build())
@@ -226,7 +248,7 @@ class ClusterHistory extends World {
         awaitFsyncs(original);
     }
 
-    private void failOneMachine() {
+    void failOneMachine() {
         var machine = any(original.running());
         var disk = any(machine.disks);
         long nanos = upTo(8 * SECOND);
@@ -249,12 +271,22 @@ class ClusterHistory extends World {
         var newest = disk(Collections.max(evidence,
                 Comparator.comparing(one -> one.replica().map(replica -> replica.state().eventNr()).orElse(0L))).uuid());
         evidence.removeIf(one -> onlyMachine ? disk(one.uuid()) == newest : disk(one.uuid()).node == newest.node);
+        recover(evidence, List.of());
+    }
+
+    /// What a recovery would find if all power failed now, and these disks never came back.
+    void recoverWithout(List<Disk> lost) {
+        say(() -> "a drill without " + lost);
+        recover(ownedDisks().stream().filter(disk -> !lost.contains(disk)).map(disk -> disk.evidence(disk.durable)).toList(), lost);
+    }
+
+    private void recover(List<DiskEvidence> evidence, List<Disk> lost) {
         var choice = new RecoveryChoice(evidence, Optional.empty(), Set.of());
         if (!choice.hasJournal() || !choice.rivals().isEmpty() || choice.chosen().damaged()) {
-            throw new Violation(Kind.UNRECOVERABLE, "without %s the disks have no sound journal, or several".formatted(newest));
+            throw new Violation(Kind.UNRECOVERABLE, "the disks that are left have no sound journal, or several");
         }
         var state = choice.chosen().state();
-        new StoredFiles(this, state).requireReadable(Kind.UNRECOVERABLE, _ -> false);
+        new StoredFiles(this, state, lost).requireReadable(Kind.UNRECOVERABLE, _ -> false);
         ledger.requirePromised(Kind.UNRECOVERABLE, ledger.contents(state), time.nowNanos() - (onlyMachine ? 0 : 10 * SECOND));
         count("drills");
     }
@@ -293,7 +325,7 @@ class ClusterHistory extends World {
                 .flatMap(file -> file.getValue().stream()).collect(Collectors.toCollection(TreeSet::new));
     }
 
-    private void checkTheEnd(Quorum last) {
+    void checkTheEnd(Quorum last) {
         ledger.requirePromised(Kind.SILENT_LOSS, last.log.contents(), time.nowNanos());
         await("the disks do not come in", () -> hasAllDisksIn(last));
         if (ledger.excusesMetadata(last.log.contents()) && !new StoredFiles(this, last.replay(last.log)).problems().isEmpty()) {

@@ -11,6 +11,7 @@ import dev.cairn.block.DeviceLayer;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.SimulatedGate;
 import dev.cairn.block.UnreachableException;
+import dev.cairn.chunks.Code;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.VolumeDevice;
@@ -21,12 +22,13 @@ import java.util.BitSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.stream.IntStream;
 
-/// A device with a volatile cache, behind the real core of a gate.
+/// A device with a volatile cache, behind the real core of a gate. A loss of power tears a sector into old and new cells.
 class Disk {
     static final int FIRST_BYTE = 64 << 10;
+    private static final int SECTOR_CELLS = Code.SECTOR_BYTES / CELL_BYTES;
 
     private record Image(int[] cells, long generation) {}
 
@@ -35,12 +37,14 @@ class Disk {
     /// What a read finds, and what a loss of power leaves.
     final int[] cached;
     final int[] durable;
-    /// Reads of these cells fail until they are written.
+    /// The cells of bad sectors. Such a sector fails reads and partial writes until it is written whole.
     final BitSet unreadable = new BitSet();
-    /// By cell, what an old image has taken away. Null when the server has heard of that.
-    TreeMap<Integer, Integer> erased;
+    /// The cells that an old image has changed. Null when the server has heard of that.
+    TreeSet<Integer> erased;
     long erasedBeforeOpening;
     long stallsUntil;
+    /// What each read takes beyond the usual.
+    long slowReadNanos;
     int writesToFail;
     /// The next so many writes are acknowledged, and land nowhere or at another place.
     int writesToLose;
@@ -92,7 +96,8 @@ class Disk {
 
     VolumeDevice.Builder describe() {
         return VolumeDevice.newBuilder().setUuid(uuid).setFirstByte(FIRST_BYTE).setEndByte((long) cached.length * CELL_BYTES)
-                .setNodeId(node.id).setNodeIncarnation(node.incarnation).setOpening(opening).setGeneration(generation);
+                .setNodeId(history.omits(Omission.PARITY_SPREAD_OVER_MACHINES) ? uuid.toStringUtf8() : node.id)
+                .setNodeIncarnation(node.incarnation).setOpening(opening).setGeneration(generation);
     }
 
     // ---- the node's side
@@ -135,11 +140,12 @@ class Disk {
 
     /// The device has to be closed.
     void restoreImage() {
-        erased = new TreeMap<>();
+        history.harmedAtNanos = history.time.nowNanos();
+        erased = new TreeSet<>();
         erasedBeforeOpening = opening + 1;
         for (int cell = 0; cell < durable.length; cell++) {
             if (durable[cell] != image.cells[cell]) {
-                erased.put(cell, durable[cell]);
+                erased.add(cell);
                 durable[cell] = image.cells[cell];
                 cached[cell] = image.cells[cell];
             }
@@ -149,8 +155,20 @@ class Disk {
     }
 
     void rot(int cell) {
-        durable[cell] = history.damagedStamp();
+        durable[cell] = history.cells.newDamage();
         cached[cell] = durable[cell];
+        history.harmedAtNanos = history.time.nowNanos();
+    }
+
+    void failSector(int cell) {
+        int first = cell - cell % SECTOR_CELLS;
+        history.say(() -> "the sector at cell %d of %s fails".formatted(first, this));
+        unreadable.set(first, first + SECTOR_CELLS);
+        history.harmedAtNanos = history.time.nowNanos();
+    }
+
+    private boolean splitsBadSector(int cell) {
+        return cell % SECTOR_CELLS != 0 && unreadable.get(cell);
     }
 
     /// The image replaces the contents under the running node, whose probe notices that a little later.
@@ -301,7 +319,8 @@ class Disk {
             retriesUntil = retriesSince + errorNanos;
             stallsUntil = Math.max(stallsUntil, retriesUntil);
         }
-        long when = Math.max(history.time.nowNanos(), stallsUntil) + history.latency();
+        long when = Math.max(history.time.nowNanos(), stallsUntil) + history.latency()
+                + (transfer.call.operation() instanceof DeviceOperation.Read ? slowReadNanos : 0);
         if (callsToHang > 0 && transfer.call.operation().changes()) {
             callsToHang--;
             when += history.upTo(10 * Scheduler.SECOND);
@@ -344,12 +363,16 @@ class Disk {
             writesToFail--;
             return new DeviceException("a write has failed");
         }
+        if (splitsBadSector(first) || splitsBadSector(first + stamps.length)) {
+            history.count("refused partial writes");
+            return new DeviceException("the rest of a sector cannot be read");
+        }
         if (call.operation() instanceof DeviceOperation.Write && !transfer.ofJob) {
             history.checkPlace(this, call.mapVersion(), first, stamps[0]);
         }
         boolean hitsCommitted = false;
         for (int i = 0; i < stamps.length; i++) {
-            if (notesDamage && (first + i) % Block.DATA_CELLS == 0) {
+            if (notesDamage && (stamps[i] != 0 || cached[first + i] != 0 || unreadable.get(first + i))) {
                 met.remove(first + i);
                 writtenInEvent.put(first + i, history.time.eventCount());
             }
@@ -395,6 +418,7 @@ class Disk {
     }
 
     void calm() {
+        slowReadNanos = 0;
         writesToFail = 0;
         writesToLose = 0;
         callsToHang = 0;

@@ -5,7 +5,9 @@ import static dev.cairn.it.copies.History.SERVER;
 import static dev.cairn.it.copies.Scheduler.MILLI;
 import static dev.cairn.it.copies.Scheduler.SECOND;
 
+import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Route.Target;
 import dev.cairn.it.copies.History.Flavour;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.ManageCopies;
@@ -15,7 +17,7 @@ import java.util.function.IntConsumer;
 
 /// What goes wrong in a [History], and what its operator does.
 final class Faults {
-    private static final int DISKS_MAX = 5;
+    private static final int EXTRA_DISKS_MAX = 3;
     private static final int SET_COPIES = 5;
 
     /// Faults that come together at the worst moment, as chance alone would seldom have it.
@@ -29,7 +31,9 @@ final class Faults {
         /// A scrub reports the only copy that an open append has reached.
         DAMAGED_APPEND,
         /// Copies are added and dropped after some have rotted.
-        MOVE_OF_ROT
+        MOVE_OF_ROT,
+        /// The data gets another form after failed appends have left its replicas unequal.
+        CONVERSION
     }
 
     private final History history;
@@ -67,6 +71,8 @@ final class Faults {
                 atPair();
             } else if (history.omission.race != null || choice(8) == 0) {
                 race(history.omission.race != null ? history.omission.race : any(List.of(Race.values())), any(history.disks));
+            } else if (history.playsParity() && choice(6) == 0) {
+                race(Race.CONVERSION, any(history.disks));
             } else if (history.ages && choice(3) > 0) {
                 age(any(history.disks));
             } else if (history.flavour == Flavour.HARSH && choice(2) == 0) {
@@ -105,10 +111,27 @@ final class Faults {
                     operate(any(history.disks), choice(2) == 0 ? SET_COPIES : choice(SET_COPIES));
                 }
             }
+            case CONVERSION -> {
+                leaveTails(disk);
+                operate(disk, SET_COPIES);
+            }
             case DAMAGED_APPEND -> {
                 if (history.flavour == Flavour.HARSH) {
                     disk.writesToFail = 3;
                     appendsToDamage = 1;
+                }
+            }
+        }
+    }
+
+    /// What the appends of a dying mount leave when they reach only this disk.
+    private void leaveTails(Disk disk) {
+        for (var block : history.oracle.files.stream().flatMap(List::stream).toList()) {
+            for (var copy : history.oracle.fragments.counted(block)) {
+                int cell = Oracle.cell(copy, block.nr() + 1) - 1;
+                if (!copy.isFragment() && history.oracle.disk(copy) == disk && disk.erased == null && disk.cached[cell] == 0) {
+                    disk.cached[cell] = history.oracle.newStamp(0);
+                    disk.durable[cell] = disk.cached[cell];
                 }
             }
         }
@@ -122,7 +145,7 @@ final class Faults {
 
     void appended(Mount mount, Block block) {
         var route = appendsToDamage > 0 ? mount.chunks.route(block.space(), block.extent()) : null;
-        if (route != null && !route.complete() && route.targets().size() == 1) {
+        if (route != null && !route.complete() && Fragments.lossesToDestroy(route.targets().stream().map(Target::copy).toList()) == 1) {
             appendsToDamage--;
             mount.chunks.foundDamaged(route.targets().getFirst().copy(), block.extent());
         }
@@ -168,7 +191,7 @@ final class Faults {
 
     private void gentle(Disk disk) {
         int node = choice(NODES);
-        switch (choice(15)) {
+        switch (choice(16)) {
             case 0 -> history.endServer();
             case 1 -> history.server.diesInBatch = true;
             case 2, 3 -> history.isolate(disk.node.nr, end());
@@ -179,6 +202,7 @@ final class Faults {
             case 9 -> disk.callsToHang = 1;
             case 10 -> disk.callsToHold = 1 + choice(2);
             case 11 -> disk.linksToBreak = 1 + choice(2);
+            case 12 -> disk.slowReadNanos = history.upTo(2 * SECOND);
             default -> operate(disk, choice(SET_COPIES + 1));
         }
     }
@@ -205,7 +229,9 @@ final class Faults {
             case 0 -> spoil(disk, disk::rot);
             case 1, 2 -> {
                 disk.errorNanos = any(List.of(0L, 7 * SECOND, 7 * SECOND, 30 * SECOND));
-                spoil(disk, disk.unreadable::set);
+                spoil(disk, disk::failSector);
+                history.mounts().stream().filter(mount -> mount.programs.hasStarted() && choice(2) == 0)
+                        .forEach(mount -> mount.programs.readEverything(() -> {}));
             }
             case 3 -> disk.writesToLose = 1 + choice(3);
             case 4 -> revertOne();
@@ -266,7 +292,7 @@ final class Faults {
         var block = choice(2) == 0 ? blocks.getLast() : any(blocks);
         var copy = any(history.oracle.map.chunkAt(block.space(), block.nr()).copies());
         history.say(() -> "%s is damaged on device %d".formatted(block, copy.device()));
-        history.oracle.disk(copy).unreadable.set(Oracle.cell(copy, block.nr()));
+        history.oracle.disk(copy).failSector(Oracle.cell(copy, block.nr()));
         if (choice(2) == 0) {
             any(history.mounts()).chunks.foundDamaged(copy, block.extent());
         }
@@ -314,8 +340,7 @@ final class Faults {
         history.await("a forced removal does not end the wait", () -> {
             var device = oracle.device(dead);
             if (device != null && device.getOut() && !device.getAbandoned()) {
-                history.toServer(choice(NODES), Server.request().setRid(NODES + 1).setRequestNr(1)
-                        .setManageCopies(ManageCopies.newBuilder().addRemove(device.getNr()).setForce(true)).build());
+                history.order(ManageCopies.newBuilder().addRemove(device.getNr()).setForce(true));
             }
             return device == null || oracle.isDispensable(device.getNr());
         });
@@ -330,7 +355,7 @@ final class Faults {
     private void operate(Disk disk, int what) {
         var order = ManageCopies.newBuilder();
         var device = history.oracle.device(disk);
-        if (what < 4 && history.disks.size() < DISKS_MAX) {
+        if (what < 4 && history.disks.size() < (history.playsParity() ? history.code.width() : 2) + EXTRA_DISKS_MAX) {
             var added = history.newDisk(what < 2 ? disk.node : any(history.nodes), history.diskBytes());
             if (added.node.isUp()) {
                 added.open();
@@ -341,8 +366,16 @@ final class Faults {
             order.addRemove(device.getNr());
         }
         if (what == SET_COPIES) {
-            order.setPolicy(history.oracle.map.policy().toBuilder().setDataCopies(1 + choice(3)));
+            order.setPolicy(Fragments.withCode(history.oracle.map.policy(), nextForm()));
         }
-        history.toServer(choice(NODES), Server.request().setRid(NODES + 1).setRequestNr(1).setManageCopies(order).build());
+        history.order(order);
+    }
+
+    /// The disks may be too few for it.
+    private Code nextForm() {
+        if (history.playsParity() && history.oracle.map.policy().getDataK() == 0) {
+            return history.code;
+        }
+        return history.playsParity() && choice(2) == 0 ? any(Fragments.CODES) : Code.replicas(1 + choice(3));
     }
 }

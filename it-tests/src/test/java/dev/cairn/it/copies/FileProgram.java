@@ -8,20 +8,26 @@ import dev.cairn.block.UnreachableException;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.data.Allocation;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.data.Preallocation;
+import dev.cairn.filesystem.data.ScratchWrites;
 import dev.cairn.filesystem.data.Writes;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.names.Orphans;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.it.copies.Violation.Kind;
+import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
@@ -31,15 +37,17 @@ import dev.cairn.transaction.mount.Operation.Hold;
 import java.lang.foreign.Arena;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /// A program on the real file system. It archives files that never change again, and rewrites, reads and deletes a few others, mostly in
-/// its machine's directory. The [Ledger] hears of each change, and checks each read.
+/// its machine's directory. The [Ledger] hears of each change, and checks each read. With parity it also appends, preallocates, takes
+/// snapshots, and overwrites as on a full volume.
 final class FileProgram {
     static final String ARCHIVED = "archived";
-    private static final int FILE_CELLS_MAX = 24;
+    private static final int FILE_CELLS_MAX = 48;
     /// More than a commit carries inline, so that there are runs on the disks, and merges.
     private static final int XATTR_BYTES = 36_000;
 
@@ -54,6 +62,9 @@ final class FileProgram {
     private long ino;
     private Outcome outcome;
     private List<Integer> expected;
+    private Mapping parked;
+    /// The name of this program's snapshot, or null.
+    private String snapshot;
 
     FileProgram(ClusterHistory world, RealMount mount) {
         this.world = world;
@@ -68,12 +79,16 @@ final class FileProgram {
             var directory = "d" + (world.oneIn(6) ? world.random.nextInt(World.ADDRESSES) : mount.node().nr) + "/";
             var path = directory + "f" + world.random.nextInt(2);
             try {
-                switch (world.onlyEmptyFiles ? 0 : world.random.nextInt(10)) {
+                switch (world.onlyEmptyFiles ? 0 : world.random.nextInt(world.playsParity() ? 18 : 10)) {
                     case 0, 1 -> write(directory + ARCHIVED + ledger.newStamp());
                     case 2 -> read(path);
                     case 3 -> delete(path);
                     case 4 -> run(Hold.ALLOCATE, null, tx ->
                             Xattrs.set(tx, directory(tx, path), bytes("user.tag"), new byte[XATTR_BYTES], 0, false, now()), () -> {});
+                    case 10, 11, 12, 13 -> write(path, FILE_CELLS_MAX, 1 + world.random.nextInt(3));
+                    case 14 -> fallocate(path, 0, (long) FILE_CELLS_MAX * CELL_BYTES);
+                    case 15 -> toggleSnapshot();
+                    case 16, 17 -> writeThroughScratchBlock(path);
                     default -> write(path);
                 }
                 if (!world.oneIn(4)) {
@@ -159,7 +174,7 @@ final class FileProgram {
         ledger.changed(mount.rid(), seq, path, stamps);
     }
 
-    private void write(String path) throws DeviceException {
+    void create(String path) {
         onFile(path, tx -> {
             if (ino == 0) {
                 Namespace.create(tx, directory(tx, path), name(path), 0100644, Creator.ROOT, now());
@@ -169,12 +184,19 @@ final class FileProgram {
                 changed(path, List.of());
             }
         });
-        if (world.onlyEmptyFiles) {
-            return;
+    }
+
+    private void write(String path) throws DeviceException {
+        create(path);
+        if (!world.onlyEmptyFiles) {
+            write(path, world.random.nextInt(FILE_CELLS_MAX), 1 + world.random.nextInt(16));
         }
+    }
+
+    /// Appends if the file ends before the wanted cell.
+    void write(String path, int wantedCell, int cells) throws DeviceException {
         var plan = new DataPlan();
-        int wantedCell = world.random.nextInt(FILE_CELLS_MAX);
-        long bytes = (1L + world.random.nextInt(8)) * CELL_BYTES;
+        long bytes = (long) cells * CELL_BYTES;
         try {
             onFile(path, tx -> outcome = ino == 0 ? Outcome.AGAIN : Writes.plan(tx, ino,
                     Math.min((long) wantedCell * CELL_BYTES, Attributes.get(tx, ino).size), bytes, plan, Preallocation.DEFAULT), () -> {});
@@ -205,7 +227,65 @@ final class FileProgram {
         });
     }
 
-    private void delete(String path) {
+    /// Keeps the size. Returns how many bytes are done.
+    long fallocate(String path, long offset, long bytes) {
+        var done = new AtomicLong();
+        onFile(path, tx -> done.set(ino == 0 ? 0 : Allocation.fallocate(tx, ino, Flags.FALLOC_KEEP_SIZE, offset, bytes, now(), null)),
+                () -> {});
+        return done.get();
+    }
+
+    private void toggleSnapshot() {
+        var change = ChangeSnapshots.newBuilder();
+        if (snapshot == null) {
+            snapshot = "s" + ledger.newStamp();
+            change.getCutBuilder().setName(snapshot);
+        } else {
+            change.getDeleteBuilder().setName(snapshot);
+            snapshot = null;
+        }
+        run(Hold.READ, null, tx -> tx.ask(ServerRequest.newBuilder().setChangeSnapshots(change)), () -> {});
+    }
+
+    /// Overwrites the first cell by the steps of the bridge's `ScratchWrite`.
+    private void writeThroughScratchBlock(String path) throws DeviceException {
+        long rid = mount.rid();
+        var plan = new DataPlan();
+        try {
+            onFile(path, tx -> {
+                parked = ino == 0 ? null : ScratchWrites.onlineBlock(tx, ino, 0);
+                outcome = parked == null ? Outcome.AGAIN : ScratchWrites.plan(tx, ino, 0, CELL_BYTES, parked, true, plan);
+            }, () -> {});
+            if (outcome != Outcome.DONE) {
+                return;
+            }
+            transfer(path, plan, 0);
+        } finally {
+            plan.release();
+        }
+        if (fsync(rid) && ledger.snapshots.values().stream()
+                .noneMatch(files -> files.getOrDefault(path, List.of()).contains(expected.getFirst()))) {
+            returnToParkedBlock();
+        }
+        run(Hold.MODIFY, null, tx -> ScratchWrites.abandon(tx, ino, parked), () -> {});
+    }
+
+    private void returnToParkedBlock() throws DeviceException {
+        var plan = new DataPlan();
+        try {
+            run(Hold.MODIFY, null, tx -> outcome = ScratchWrites.planReturn(tx, ino, parked, plan) ? Outcome.DONE : Outcome.AGAIN,
+                    () -> {});
+            if (outcome == Outcome.DONE) {
+                ScratchWrites.copyBack(plan, parked);
+                run(Hold.MODIFY, plan.pin(), tx -> ScratchWrites.finishReturn(tx, plan, parked),
+                        () -> world.count("returns from scratch blocks"));
+            }
+        } finally {
+            plan.release();
+        }
+    }
+
+    void delete(String path) {
         onFile(path, tx -> {
             if (ino != 0) {
                 Namespace.unlink(tx, directory(tx, path), name(path), now());
@@ -250,12 +330,18 @@ final class FileProgram {
         }
     }
 
+    void fsync() {
+        fsync(mount.rid());
+    }
+
     /// A program whose mount was given up since its write gets EIO from the bridge, so nothing is promised then.
-    private void fsync(long rid) {
-        if (mount.await(MountEvent.Commit::new) == null && rid == mount.rid()) {
+    private boolean fsync(long rid) {
+        boolean succeeded = mount.await(MountEvent.Commit::new) == null && rid == mount.rid();
+        if (succeeded) {
             ledger.fsynced(rid, mount.quorum.log.contents(), world.time.nowNanos());
             world.count("fsyncs");
             fsyncs++;
         }
+        return succeeded;
     }
 }

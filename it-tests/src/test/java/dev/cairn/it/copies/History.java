@@ -8,6 +8,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ChunkMapDelta;
@@ -52,6 +53,8 @@ final class History extends World {
     final Oracle oracle = new Oracle(this);
     final Faults faults = new Faults(this);
     final Flavour flavour;
+    /// The volume has the disks for this code, and has it or may be converted to it. Null in a history of replicas alone.
+    final Code code;
     final List<ScriptedNode> nodes = new ArrayList<>();
     final List<ServerEvent> journal = new ArrayList<>();
     /// By node: until then half of the server's messages are lost.
@@ -73,22 +76,36 @@ final class History extends World {
 
     /// @param log null: nothing is told
     History(long seed, Omission omission, Consumer<String> log) {
+        this(seed, null, omission, log);
+    }
+
+    private History(long seed, Code code, Omission omission, Consumer<String> log) {
         super(seed, omission, 60, log);
+        this.code = code;
         int kind = omission.harm == Kind.LOST_WRITE ? 3 : Math.floorMod(seed, 20);
-        flavour = kind == 0 ? Flavour.PAIR : kind == 1 ? Flavour.OUTAGE : kind % 3 == 0 ? Flavour.GENTLE : Flavour.HARSH;
+        flavour = kind == 0 && code == null ? Flavour.PAIR : kind == 1 ? Flavour.OUTAGE : kind % 3 == 0 ? Flavour.GENTLE : Flavour.HARSH;
         thinkNanos = (500 + random.nextInt(2000)) * MILLI;
         fills = random.nextInt(8) == 0;
         ages = flavour == Flavour.HARSH && ((omits(Omission.NONE) && seed % 2 == 0) || omission.race == Faults.Race.MOVE_OF_ROT);
     }
 
-    @Override
-    VolumeDevice device(Disk disk) {
-        return oracle.device(disk);
+    static History withParity(long seed, Omission omission, Consumer<String> log) {
+        return new History(seed, Fragments.CODES.get(Math.floorMod(seed, Fragments.CODES.size())), omission, log);
+    }
+
+    boolean playsParity() {
+        return code != null;
+    }
+
+    /// Where a rule of replicas is omitted, a verification would hide a drop that comes too early.
+    boolean verifies() {
+        return omits(Omission.NONE)
+                || (playsParity() && !omits(Omission.PARITY_REBUILD_IS_VERIFIED) && !omits(Omission.PARITY_CONVERSION_IS_VERIFIED));
     }
 
     @Override
-    int damagedStamp() {
-        return (int) -oracle.map.version();
+    VolumeDevice device(Disk disk) {
+        return oracle.device(disk);
     }
 
     @Override
@@ -103,7 +120,10 @@ final class History extends World {
 
     @Override
     void checkPlace(Disk disk, long mapVersion, int cell, int stamp) {
-        oracle.checkPlace(disk, mapVersion, cell, stamp);
+        // A stamp of parity does not tell its address.
+        if (!playsParity()) {
+            oracle.checkPlace(disk, mapVersion, cell, stamp);
+        }
     }
 
     @Override
@@ -178,6 +198,10 @@ final class History extends World {
         }
     }
 
+    void order(ManageCopies.Builder order) {
+        toServer(random.nextInt(NODES), Server.request().setRid(NODES + 1).setRequestNr(1).setManageCopies(order).build());
+    }
+
     /// No request that was sent until now is repeated late.
     void forgetRepeats() {
         repeatsArrive = false;
@@ -246,11 +270,14 @@ final class History extends World {
     @Override
     void happen() {
         makeVolume();
-        if (ages || (omits(Omission.NONE) && !isPair())) {
+        if (ages || omission.harm == Kind.FALSE_CLAIM || (omits(Omission.NONE) && !isPair())) {
             askForStatus();
         }
         faults.happen();
         recover();
+        if (playsParity() && disks.stream().noneMatch(disk -> disk.destroyed)) {
+            new Ordeals(this).happen();
+        }
     }
 
     private void askForStatus() {
@@ -266,6 +293,8 @@ final class History extends World {
         var map = ChunkMapDelta.newBuilder().setVersion(1).setWhole(true);
         if (isPair()) {
             layOutPair(map);
+        } else if (playsParity()) {
+            layOutForParity(map);
         } else {
             layOutOwned(map);
         }
@@ -275,7 +304,7 @@ final class History extends World {
                 .build());
         journal.add(ServerEvent.newBuilder().setNr(2).setChunkMapChanged(map).build());
         oracle.journalled(journal);
-        say(() -> flavour + (fills ? ", full" : ""));
+        say(() -> flavour + (fills ? ", full" : "") + (playsParity() ? ", " + code : ""));
         startServer();
     }
 
@@ -299,20 +328,34 @@ final class History extends World {
         nodes.forEach(Node::start);
         map.setPolicy(CopyPolicy.newBuilder().setDataCopies(copies).setMetadataCopies(copies)
                 .setRebuildAfterSeconds(flavour == Flavour.OUTAGE || random.nextBoolean() ? 0 : 3));
-        disks.forEach(disk -> map.addDevices(disk.describe().setNr(2 + map.getDevicesCount()).setSinceVersion(1)));
         // Some volumes begin with a single copy, as those that were converted.
         int laidOut = flavour != Flavour.OUTAGE && random.nextInt(6) == 0 ? 1 : copies;
+        layOutChunks(map, Code.replicas(laidOut), laidOut);
+    }
+
+    private void layOutForParity(ChunkMapDelta.Builder map) {
+        boolean oneMachine = flavour != Flavour.OUTAGE && oneIn(4);
+        IntStream.range(0, code.width() + random.nextInt(2)).forEach(i -> newDisk(nodes.get(oneMachine ? 0 : i % NODES), diskBytes()));
+        nodes.forEach(Node::start);
+        var first = omission.race != null || (flavour != Flavour.OUTAGE && oneIn(3)) ? Code.replicas(2) : code;
+        map.setPolicy(Fragments.withCode(map.getPolicy(), first).setRebuildAfterSeconds(flavour == Flavour.OUTAGE || oneIn(2) ? 0 : 3));
+        layOutChunks(map, first, Math.max(3, first.m() + 1));
+    }
+
+    private void layOutChunks(ChunkMapDelta.Builder map, Code data, int metadataCopies) {
+        disks.forEach(disk -> map.addDevices(disk.describe().setNr(2 + map.getDevicesCount()).setSinceVersion(1)));
         long offset = Disk.FIRST_BYTE;
         for (int nr = 0; nr <= DATA_CHUNKS; nr++) {
             var space = nr == 0 ? Role.METADATA : Role.DATA;
             long count = nr == 0 ? METADATA_BLOCKS : DATA_BLOCKS / DATA_CHUNKS;
             var blocks = new Extent(nr == 0 ? 0 : (nr - 1) * count, count);
             var places = new ArrayList<Copy>();
-            for (int i = 0; i < laidOut; i++) {
-                places.add(Copy.at(space, blocks.start(), 2 + (nr + i) % diskCount, offset));
+            var form = nr == 0 ? Code.replicas(metadataCopies) : data;
+            for (int i = 0; i < form.width(); i++) {
+                places.add(Copy.at(space, blocks.start(), 2 + (nr + i) % disks.size(), offset, form.k(), form.hasParity() ? i : 0));
             }
             map.addChunks(new Chunk(space, blocks, places, List.of()).toMessage());
-            offset += count * space.blockBytes();
+            offset += count * space.blockBytes() / form.k();
         }
     }
 

@@ -45,6 +45,8 @@ final class Ledger {
     private final Map<String, BitSet> byHistory = new HashMap<>();
     /// By change, when its fsync returned.
     private final Map<Integer, Long> promisedAtNanos = new TreeMap<>();
+    /// By name, the files of each snapshot.
+    final Map<String, Map<String, List<Integer>>> snapshots = new HashMap<>();
     private final BitSet forfeited = new BitSet();
     private int lastStamp;
     private boolean expectsDamage;
@@ -86,6 +88,9 @@ final class Ledger {
             if (event.hasMergeApplied() || event.getChunkMapChanged().getChunksCount() > 0) {
                 after.changes.set(changes.size());
                 changes.add(new Change(changes.size(), 0, event.hasMergeApplied() ? MERGE : MOVE, null));
+            }
+            if (event.hasSnapshotCreated()) {
+                snapshots.put(event.getSnapshotCreated().getName(), new TreeMap<>(after.files));
             }
             var reply = event.getAnswered().getKept().getReply();
             for (var change : reply.hasCommitted() ? of(event.getAnswered().getRid()) : List.<Change>of()) {

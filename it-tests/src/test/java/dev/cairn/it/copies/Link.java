@@ -47,10 +47,8 @@ final class Link implements DeviceAccess {
         final boolean blocks;
         final boolean ofJob = caller.isInJob();
         boolean isHeld;
-
-        /// Its reader has gone on without it.
-        boolean isLate;
         long landedInEvent;
+
         Transfer(DeviceCall call, boolean blocks) {
             this.call = new DeviceCall(call.user(), call.operation(), call.mapVersion(), session, call.deadline(), call.guard());
             this.blocks = blocks;

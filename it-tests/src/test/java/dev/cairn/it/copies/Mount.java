@@ -10,6 +10,7 @@ import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.Formats;
+import dev.cairn.block.PartialBlockException;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.chunks.AsyncWrites;
 import dev.cairn.chunks.ChunkIo;
@@ -62,6 +63,9 @@ final class Mount extends Link.Caller {
     private long registeringNr;
     private boolean renewing;
     private Thread jobThread;
+    /// The disk from which a job has last read a replica, and one whose reads fail for this job.
+    private Disk lastSource;
+    private Disk shunnedSource;
     private int ticks;
 
     Mount(History history, ScriptedNode node, long refusedRid) {
@@ -196,6 +200,8 @@ final class Mount extends Link.Caller {
             return true;
         } catch (WritesLostException e) {
             lostWrites(e.getMessage());
+        } catch (PartialBlockException _) {
+            history.count("refused appends");
         } catch (FencedException e) {
             mountAgain();
         } catch (DeviceException e) {
@@ -249,6 +255,12 @@ final class Mount extends Link.Caller {
     @Override
     void sending(Link.Transfer transfer) {
         checked.sending(transfer);
+        if (transfer.ofJob && transfer.call.operation() instanceof DeviceOperation.Read) {
+            lastSource = transfer.disk();
+            if (lastSource == shunnedSource) {
+                transfer.complete(new DeviceException("a sector cannot be read"));
+            }
+        }
     }
 
     @Override
@@ -280,7 +292,12 @@ final class Mount extends Link.Caller {
         history.jobBegins(target);
         var ended = CopyWorker.run(io, job.toBuilder().setTarget(ChunkMap.message(target, todo.toList())).build(), term,
                 history.time::sleep);
-        history.copiedBytes += Extent.blocks(Extent.of(ended.getCopiedList())) * target.space().blockBytes();
+        if (history.omits(Omission.PARITY_CONVERSION_READS_ONCE) && target.isFragment() && job.getAlsoCount() >= target.k()) {
+            shunnedSource = lastSource;
+            CopyWorker.run(io, job.toBuilder().removeAlso(0).build(), term, history.time::sleep);
+            shunnedSource = null;
+        }
+        history.copiedBytes += (1 + job.getAlsoCount()) * target.bytes(Extent.blocks(Extent.of(ended.getCopiedList())));
         session.jobEnded(ended.toBuilder().addAllCopied(Extent.messages(skipped.toList())).build());
     }
 }

@@ -46,6 +46,26 @@ enum Omission {
     /// A node names the generation that the server expects.
     OLD_IMAGE_IS_OUTDATED(Kind.INVARIANT),
 
+    // A History with parity plays the following ones.
+    /// An append writes its whole block again, in place.
+    PARITY_BLOCK_NEVER_CHANGES(Kind.INVARIANT),
+    /// A discard covers the sectors of its blocks.
+    PARITY_DISCARD_ROUNDS_INWARDS(Kind.INVARIANT),
+    /// The server does not hear that damage is that of whole sectors.
+    PARITY_SECTOR_IS_WRITTEN_WHOLE(Kind.STUCK),
+    /// A reader accepts nothing after a mismatch.
+    PARITY_READ_TRIES_ALL(Kind.UNREADABLE),
+    /// A scrub is content when the checksum matches.
+    PARITY_SCRUB_COMPARES_ALL(Kind.UNHEALED),
+    /// No mount can verify.
+    PARITY_REBUILD_IS_VERIFIED(Kind.UNHEALED),
+    /// A conversion fills all fragments but one again from another replica.
+    PARITY_CONVERSION_READS_ONCE(Kind.INVARIANT, Race.CONVERSION),
+    /// No mount can verify.
+    PARITY_CONVERSION_IS_VERIFIED(Kind.GOOD_COPY_DROPPED, Race.MOVE_OF_ROT),
+    /// Each disk names a machine of its own.
+    PARITY_SPREAD_OVER_MACHINES(Kind.FALSE_CLAIM),
+
     // A ClusterHistory plays the following ones.
     /// Disks show nothing of their history to a start, a join or `device add`.
     CLUSTER_HISTORY_RULE(Kind.SILENT_LOSS),

@@ -8,6 +8,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ChunkMapDelta;
@@ -30,27 +31,31 @@ final class Oracle {
 
     private record Request(long rid, long nr) {}
 
+    /// @param damage the latest stamp of damage at that time
+    private record Moment(long nanos, int damage) {}
+
     final ChunkMap map = new ChunkMap();
+    final Fragments fragments;
     final List<List<Block>> files = new ArrayList<>(Collections.nCopies(FILES, List.of()));
     /// By id. A run has one block.
     final Map<Long, Block> runs = new TreeMap<>();
     /// Blocks that are in use and have never been written.
     long fallocatedBlocks;
+    long placedAtNanos;
 
     private final History history;
     private final Map<Request, Runnable> effects = new HashMap<>();
     private final Set<Long> gone = new HashSet<>();
     private final BitSet committed = new BitSet();
-    /// Stamps that an old image has taken from their only copy. No rule can keep those.
-    private final BitSet forfeited = new BitSet();
     /// By stamp less one.
     private final List<Long> addresses = new ArrayList<>();
-    /// The committed blocks of chunks with leaving copies, each with the version from which that is known.
-    private final Map<Block, Long> leavingSince = new HashMap<>();
+    /// The committed blocks of chunks with leaving copies, each with the moment from which that is known.
+    private final Map<Block, Moment> leavingSince = new HashMap<>();
     private long placedInVersion;
 
     Oracle(History history) {
         this.history = history;
+        fragments = new Fragments(history, map);
     }
 
     /// @param byteOffset in the space
@@ -73,7 +78,7 @@ final class Oracle {
     }
 
     Disk disk(Copy copy) {
-        return history.disk(map.device(copy.device()).getUuid());
+        return fragments.disk(copy);
     }
 
     static int cell(Copy copy, long block) {
@@ -145,8 +150,7 @@ final class Oracle {
         } else {
             var blocks = blocks();
             var before = blocks.stream().map(this::goodCopies).toList();
-            var sound = blocks.stream().filter(block -> soundCopies(block).stream().map(copy -> map.device(copy.device()))
-                    .anyMatch(device -> !device.getOut())).toList();
+            var sound = blocks.stream().filter(block -> suffice(soundCopies(block).stream().filter(map::isIn).toList())).toList();
             map.apply(delta);
             for (int i = 0; i < blocks.size(); i++) {
                 checkDrop(blocks.get(i), before.get(i));
@@ -155,15 +159,15 @@ final class Oracle {
             leavingSince.keySet().removeIf(block -> !blocks.contains(block) || map.chunkAt(block.space(), block.nr()).leaving().isEmpty());
             for (var chunk : delta.getChunksList().stream().map(Chunk::of).filter(one -> !one.leaving().isEmpty()).toList()) {
                 blocks.stream().filter(block -> chunk.equals(map.chunkAt(block.space(), block.nr())))
-                        .forEach(block -> leavingSince.put(block, map.version()));
+                        .forEach(block -> leavingSince.put(block, new Moment(history.time.nowNanos(), history.cells.latestDamage())));
             }
             checkPlaces();
             placedInVersion = map.version();
+            placedAtNanos = history.time.nowNanos();
         }
         if (delta.getChunksCount() + delta.getMissedCount() > 0) {
             for (var chunk : chunks()) {
-                if (chunk.copies().stream().allMatch(copy -> map.missesAny(copy, chunk.blocks()))
-                        && !map.heldByAny(chunk.copies(), chunk.blocks()).contains(chunk.blocks())) {
+                if (!map.heldByAny(chunk.copies(), chunk.blocks()).contains(chunk.blocks())) {
                     throw new Violation(Kind.INVARIANT, "some block is missing in all copies of " + chunk);
                 }
             }
@@ -179,24 +183,39 @@ final class Oracle {
     }
 
     private int[] cells(Copy copy, Block block) {
-        return Arrays.copyOfRange(disk(copy).durable, cell(copy, block.nr()), cell(copy, block.nr()) + block.stamps().length);
+        int first = cell(copy, block.nr());
+        int count = copy.isFragment() ? Block.DATA_CELLS / copy.k() : block.stamps().length;
+        return Arrays.copyOfRange(disk(copy).durable, first, first + count);
+    }
+
+    static boolean suffice(List<Copy> copies) {
+        return Fragments.lossesToDestroy(copies) > 0;
+    }
+
+    /// An undamaged fragment is right if it counts, which [Fragments] proves.
+    private boolean isSound(Copy copy, Block block) {
+        int[] cells = cells(copy, block);
+        return !disk(copy).unreadable.get(cell(copy, block.nr())) && (copy.isFragment()
+                ? disk(copy).erased == null && !map.missesAny(copy, block.extent()) && Arrays.stream(cells).allMatch(cell -> cell >= 0)
+                : block.matches(cells));
     }
 
     /// Those that would pass the checksum.
     List<Copy> soundCopies(Block block) {
-        return goodCopies(block).stream()
-                .filter(copy -> block.matches(cells(copy, block)) && !disk(copy).unreadable.get(cell(copy, block.nr()))).toList();
+        return goodCopies(block).stream().filter(copy -> isSound(copy, block)).toList();
     }
 
-    /// Whatever the map says that they miss.
+    /// Whatever the map says that replicas miss.
     boolean isIntactOnAllLiving(Block block) {
         return map.chunkAt(block.space(), block.nr()).copies().stream().filter(copy -> !disk(copy).destroyed)
-                .allMatch(copy -> block.matches(cells(copy, block)) && !disk(copy).unreadable.get(cell(copy, block.nr())));
+                .allMatch(copy -> isSound(copy, block));
     }
 
     private void checkVerified(Block block) {
-        if (map.chunkAt(block.space(), block.nr()).copies().stream()
-                .allMatch(copy -> Arrays.stream(cells(copy, block)).anyMatch(cell -> cell < 0 && -cell < leavingSince.get(block)))) {
+        var since = leavingSince.get(block);
+        if (history.playsParity() ? history.harmedAtNanos < since.nanos && !suffice(soundCopies(block)) && !new Claims(history).reads(block)
+                : map.chunkAt(block.space(), block.nr()).copies().stream()
+                        .allMatch(copy -> Arrays.stream(cells(copy, block)).anyMatch(cell -> cell < 0 && cell >= since.damage))) {
             throw new Violation(Kind.GOOD_COPY_DROPPED, block + " has only bad copies left");
         }
     }
@@ -205,29 +224,39 @@ final class Oracle {
         return found != stamp && found >= 0;
     }
 
-    /// A block may lose a good copy only when all its remaining copies are good.
+    /// A block may lose protection only when all its remaining copies are good.
     private void checkDrop(Block block, List<Copy> goodBefore) {
         var chunk = map.chunkAt(block.space(), block.nr());
         var good = goodCopies(block);
-        if (good.size() < goodBefore.size() && chunk.copies().stream().anyMatch(copy -> map.missesAny(copy, block.extent()))) {
+        if (Fragments.lossesToDestroy(good) < Fragments.lossesToDestroy(goodBefore)
+                && chunk.copies().stream().anyMatch(copy -> map.missesAny(copy, block.extent()))) {
             throw new Violation(Kind.FEWER_COPIES, "%s had %s, and has %s".formatted(block, goodBefore, good));
         }
         if (!good.containsAll(goodBefore)) {
             history.count("committed blocks moved");
         }
+        if (goodBefore.stream().anyMatch(copy -> good.stream().noneMatch(kept -> kept.k() == copy.k()))) {
+            history.count(chunk.hasFragments() ? "blocks converted to parity" : "blocks converted to replicas");
+        }
     }
 
     private void checkPlaces() {
+        var sectors = new HashMap<List<Long>, Copy>();
         var taken = new HashMap<Integer, ExtentSet>();
         for (var chunk : history.isPair() ? List.<Chunk>of() : chunks()) {
             for (var copy : chunk.copies()) {
-                var bytes = new Extent(copy.byteOffset(chunk.blocks().start()), chunk.bytes());
+                var bytes = new Extent(copy.byteOffset(chunk.blocks().start()), copy.bytes(chunk.blocks().count()));
                 var device = map.device(copy.device());
                 var set = taken.computeIfAbsent(copy.device(), _ -> new ExtentSet());
                 if (set.overlaps(bytes) || bytes.start() < device.getFirstByte() || bytes.end() > device.getEndByte()) {
                     throw new Violation(Kind.OVERLAP, "%s of %s overlaps another copy or an end of its device".formatted(copy, chunk));
                 }
                 set.add(bytes);
+                for (long end : List.of(bytes.start(), bytes.end() - 1)) {
+                    if (!sectors.computeIfAbsent(List.of((long) copy.device(), end / Code.SECTOR_BYTES), _ -> copy).equals(copy)) {
+                        throw new Violation(Kind.OVERLAP, "%s of %s shares a sector with another copy".formatted(copy, chunk));
+                    }
+                }
             }
         }
     }
@@ -244,6 +273,7 @@ final class Oracle {
         }
     }
 
+    /// No rule can keep what an old image has taken from an indispensable copy, so those cells count as damaged.
     private boolean noticesOldImage(Disk disk) {
         var device = device(disk);
         if (device != null && device.getOpening() < disk.erasedBeforeOpening) {
@@ -253,8 +283,7 @@ final class Oracle {
             var elsewhere = map.heldByAny(others(chunk, device.getNr()), chunk.blocks());
             for (var copy : chunk.copies().stream().filter(one -> one.device() == device.getNr()).toList()) {
                 for (var only : elsewhere.outside(chunk.blocks())) {
-                    disk.erased.subMap(cell(copy, only.start()), cell(copy, only.end())).values().stream().filter(stamp -> stamp > 0)
-                            .forEach(forfeited::set);
+                    disk.erased.subSet(cell(copy, only.start()), cell(copy, only.end())).forEach(disk::rot);
                 }
             }
         }
@@ -272,13 +301,21 @@ final class Oracle {
     }
 
     private void checkCopies(Block block) {
-        for (var copy : map.chunkAt(block.space(), block.nr()).copies()) {
+        var chunk = map.chunkAt(block.space(), block.nr());
+        if (chunk.hasFragments()) {
+            fragments.requireCommitted(block);
+        }
+        for (var copy : chunk.copies()) {
+            if (copy.isFragment()) {
+                Arrays.stream(cells(copy, block)).filter(stamp -> stamp > 0).forEach(committed::set);
+                continue;
+            }
             var disk = disk(copy);
             int cell = cell(copy, block.nr());
             for (int stamp : block.stamps()) {
                 committed.set(stamp);
                 if ((isStale(disk.cached[cell], stamp) || isStale(disk.durable[cell], stamp)) && !map.missesAny(copy, block.extent())
-                        && !forfeited.get(stamp) && disk.erased == null) {
+                        && disk.erased == null) {
                     throw new Violation(Kind.INVARIANT, "%s: cell %d of device %d has %d, and %d durably"
                             .formatted(block, cell, copy.device(), disk.cached[cell], disk.durable[cell]));
                 }
@@ -290,7 +327,7 @@ final class Oracle {
     /// A mount that is gone holds no lock any more. A real one would not read, because its lease is over.
     void checkRead(long rid, Block block, int[] found) {
         for (int i = 0; i < block.stamps().length && !isGone(rid); i++) {
-            if (isStale(found[i], block.stamps()[i]) && !forfeited.get(block.stamps()[i])) {
+            if (isStale(found[i], block.stamps()[i])) {
                 throw new Violation(Kind.STALE_READ, "mount %x has read %d in cell %d of %s".formatted(rid, found[i], i, block));
             }
         }

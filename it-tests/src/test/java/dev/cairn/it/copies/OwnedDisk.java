@@ -16,21 +16,19 @@ import java.util.Optional;
 
 /// A disk of a [ClusterHistory], with an area for the journal. Its stamp is written when `DiskKeeper` would write it.
 final class OwnedDisk extends Disk {
-    /// Mounts keep a quarantine only while 256 MiB are free.
-    private static final int BYTES = 256 << 20;
-    private static final JournalArea AREA = JournalArea.ofDisk(BYTES);
-
     /// How far the slot of the disk's machine has come.
     record Mark(Quorum quorum, String slot, int length) {}
 
     Mark mark;
     private final ClusterHistory world;
     private final String path;
+    private final JournalArea area;
     /// What the disk has said when it was opened; null once the server has accepted that.
     private List<JournalPoint> points;
 
-    OwnedDisk(ClusterHistory world, Machine machine) {
-        super(world, machine, world.disks.size(), BYTES);
+    OwnedDisk(ClusterHistory world, Machine machine, int bytes) {
+        super(world, machine, world.disks.size(), bytes);
+        area = JournalArea.ofDisk(bytes);
         this.world = world;
         path = "disk" + world.disks.size();
     }
@@ -42,12 +40,12 @@ final class OwnedDisk extends Disk {
 
     @Override
     VolumeDevice.Builder describe() {
-        return AREA.reserve(super.describe()).setFirstByte(dev.cairn.block.Disk.FIRST_BYTE).setHost(node.id).setPath(path);
+        return area.reserve(super.describe()).setFirstByte(dev.cairn.block.Disk.FIRST_BYTE).setHost(node.id).setPath(path);
     }
 
     /// @param contents [#cached], or [#durable] for what a loss of power would leave
     DiskEvidence evidence(int[] contents) {
-        return DiskEvidence.read(direct(contents), uuid, List.of(AREA), World.FSID);
+        return DiskEvidence.read(direct(contents), uuid, List.of(area), World.FSID);
     }
 
     List<JournalPoint> points() {
@@ -62,7 +60,7 @@ final class OwnedDisk extends Disk {
 
     void adopt(HistoryRule rule, JournalPoint stamp) {
         try {
-            evidence(cached).adopt(direct(cached), List.of(AREA), rule, stamp);
+            evidence(cached).adopt(direct(cached), List.of(area), rule, stamp);
         } catch (DeviceException e) {
             throw new AssertionError(e);
         }

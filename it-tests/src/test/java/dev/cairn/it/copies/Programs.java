@@ -40,6 +40,7 @@ import java.util.stream.IntStream;
 /// frees, commits, discards and merges. A mount that gets a lock takes the file's list of blocks from the [Oracle].
 final class Programs {
     private static final int FILE_BLOCKS_MAX = 6;
+    private static final int APPEND_CELLS = 2;
     private static final int INTS_PER_CELL = CELL_BYTES / Integer.BYTES;
     /// Far from the groups that mounts get with inode numbers.
     private static final long FIRST_GROUP = 1L << 40;
@@ -231,18 +232,18 @@ final class Programs {
         }));
     }
 
-    /// Returns the stamps, or null when the write has failed.
-    private int[] write(BlockDevice device, long byteOffset, int cells, int stampedCells) {
+    /// Writes new stamps behind the `kept` ones. Returns them all, or null when the write has failed.
+    private int[] write(BlockDevice device, long byteOffset, int cells, int stampedCells, int... kept) {
         var stamps = new int[stampedCells];
         var ints = new int[cells * INTS_PER_CELL];
         for (int i = 0; i < stampedCells; i++) {
-            stamps[i] = history.oracle.newStamp(byteOffset + (long) i * CELL_BYTES);
+            stamps[i] = i < kept.length ? kept[i] : history.oracle.newStamp(byteOffset + (long) i * CELL_BYTES);
             ints[i * INTS_PER_CELL] = stamps[i];
         }
         history.writtenBytes += Math.ceilDiv(cells * CELL_BYTES, device.blockBytes()) * (long) device.blockBytes();
         return mount.attempt(() -> {
-            if (stamps[0] % 2 == 0) {
-                mount.writeAsync(device.equals(data) ? Role.DATA : Role.METADATA, byteOffset, ints, stamps[0] % 4 == 0);
+            if (random.nextBoolean()) {
+                mount.writeAsync(device.equals(data) ? Role.DATA : Role.METADATA, byteOffset, ints, random.nextBoolean());
             } else {
                 device.write(byteOffset, MemorySegment.ofArray(ints));
             }
@@ -252,19 +253,16 @@ final class Programs {
     private void append(File file) {
         var tail = file.blocks.isEmpty() ? null : file.blocks.getLast();
         if (tail != null && tail.stamps().length < DATA_CELLS) {
-            int cells = tail.stamps().length;
-            int[] added = write(data, tail.nr() * data.blockBytes() + (long) cells * CELL_BYTES, 1, 1);
-            if (added != null) {
-                int[] stamps = Arrays.copyOf(tail.stamps(), cells + 1);
-                stamps[cells] = added[0];
-                file.blocks.set(file.blocks.size() - 1, new Block(Role.DATA, tail.nr(), stamps));
+            var longer = extend(tail);
+            if (longer != null) {
+                file.blocks.set(file.blocks.size() - 1, longer);
                 file.dirty = true;
-                history.faults.appended(mount, tail);
+                history.faults.appended(mount, longer);
             }
         } else if (!dataShare.isEmpty()) {
             var extent = dataShare.takeUpTo(1 + random.nextInt(2), goal);
-            int cells = (int) (extent.count() - 1) * DATA_CELLS + 1;
-            int[] stamps = write(data, extent.start() * data.blockBytes(), cells, cells);
+            int cells = (int) (extent.count() - 1) * DATA_CELLS + APPEND_CELLS;
+            int[] stamps = write(data, extent.start() * data.blockBytes(), (int) extent.count() * DATA_CELLS, cells);
             if (stamps == null) {
                 dataShare.add(extent);
                 return;
@@ -276,6 +274,33 @@ final class Programs {
             open.addDataAllocated(extent.toMessage());
             file.dirty = true;
         }
+    }
+
+    /// Returns the block that has the old and the new cells, or null. Half of the appends go by a plan from before a conversion.
+    private Block extend(Block tail) {
+        int cells = tail.stamps().length;
+        long byteOffset = tail.nr() * data.blockBytes();
+        if (history.omits(Omission.PARITY_BLOCK_NEVER_CHANGES)) {
+            int[] stamps = write(data, byteOffset, DATA_CELLS, cells + APPEND_CELLS, tail.stamps());
+            return stamps == null ? null : new Block(Role.DATA, tail.nr(), stamps);
+        }
+        int[] added = data.acceptsPartialWrite(byteOffset) || random.nextBoolean()
+                ? write(data, byteOffset + (long) cells * CELL_BYTES, APPEND_CELLS, APPEND_CELLS) : null;
+        if (added != null) {
+            return new Block(Role.DATA, tail.nr(), IntStream.concat(IntStream.of(tail.stamps()), IntStream.of(added)).toArray());
+        }
+        return data.acceptsPartialWrite(byteOffset) || dataShare.isEmpty() ? null : replace(tail);
+    }
+
+    private Block replace(Block tail) {
+        var extent = dataShare.takeUpTo(1, goal);
+        int[] stamps = write(data, extent.start() * data.blockBytes(), DATA_CELLS, tail.stamps().length + APPEND_CELLS);
+        if (stamps == null) {
+            dataShare.add(extent);
+            return null;
+        }
+        open.addDataAllocated(extent.toMessage()).addDataFreed(tail.extent().toMessage());
+        return new Block(Role.DATA, extent.start(), stamps);
     }
 
     // ---- commits and merges
@@ -373,7 +398,8 @@ final class Programs {
     }
 
     private void discard(Extent freed) {
-        mount.attempt(() -> data.discard(freed));
+        int together = history.omits(Omission.PARITY_DISCARD_ROUNDS_INWARDS) ? data.sectorBlocks(freed.start() * data.blockBytes()) : 1;
+        mount.attempt(() -> data.discard(new Extent(freed.start() / together * together, together)));
         dataShare.add(freed);
         goal = freed.start();
     }

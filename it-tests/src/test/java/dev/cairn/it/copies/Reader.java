@@ -10,6 +10,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SweepStep;
 import dev.cairn.proto.Swept;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -38,9 +39,13 @@ final class Reader implements SimulatedScrubber.Reading {
         reads.put(Thread.currentThread(), transfers);
         try {
             boolean committed = isCommitted(block);
-            var findings = mount.reader.device(block.space()).readChecked(block.read(everyCopy, check));
+            var judged = new ArrayList<int[]>();
+            var findings = mount.reader.device(block.space()).readChecked(block.read(history.cells, everyCopy, found -> {
+                judged.add(found);
+                return check.test(found);
+            }));
             if (committed && findings.accepted()) {
-                transfers.forEach(transfer -> noteDamage(transfer, block));
+                transfers.forEach(transfer -> noteDamage(transfer, block, judged));
             }
             return findings;
         } finally {
@@ -52,10 +57,13 @@ final class Reader implements SimulatedScrubber.Reading {
         return history.oracle.blocks().contains(block);
     }
 
-    private void noteDamage(Link.Transfer transfer, Block block) {
-        boolean late = !transfer.reply.isDone() || transfer.isLate;
+    private void noteDamage(Link.Transfer transfer, Block block, List<int[]> judged) {
+        boolean late = !transfer.reply.isDone();
+        // The check sees no single fragment, and no replica that another one has overtaken.
+        boolean isRejected = !late && transfer.stamps.length >= Block.DATA_CELLS && !block.matches(transfer.stamps)
+                && judged.stream().anyMatch(found -> Arrays.equals(found, Arrays.copyOf(transfer.stamps, found.length)));
         var _ = transfer.reply.whenComplete((_, failure) -> {
-            if (failure == null ? !late && !block.matches(transfer.stamps) : ((DeviceException) failure).isOfMedium()) {
+            if (failure == null ? isRejected : ((DeviceException) failure).isOfMedium()) {
                 history.count(late ? "late errors" : "bad copies read");
                 untold.add(() -> transfer.disk().meet(transfer.firstCell, block, transfer.landedInEvent));
             }
@@ -66,7 +74,6 @@ final class Reader implements SimulatedScrubber.Reading {
         var earlier = reads.get(Thread.currentThread());
         // An event may begin an asynchronous write on the thread of any fiber.
         if (earlier != null && !transfer.call.operation().changes()) {
-            earlier.forEach(one -> one.isLate |= !one.reply.isDone());
             earlier.add(transfer);
         }
     }

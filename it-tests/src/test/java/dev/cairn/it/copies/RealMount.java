@@ -192,8 +192,8 @@ final class RealMount extends Link.Caller implements Submitter, MountListener {
         boolean ended;
         int discards;
         final MountSettings settings = new MountSettings(World.FSID, rid, machine.id, machine.incarnation, io, io.device(Role.METADATA),
-                new TrackedDevice(io.device(Role.DATA)), until -> leaseEndNanos = until, () -> ended = true, cache, SummaryRule.INSTANCE,
-                RealMount.this::spawn, RealMount.this::spawn, 1 << 20, Duration.ofSeconds(5), 100,
+                new TrackedDevice(world.dataOfAMount(io.device(Role.DATA))), until -> leaseEndNanos = until, () -> ended = true, cache,
+                SummaryRule.INSTANCE, RealMount.this::spawn, RealMount.this::spawn, 1 << 20, Duration.ofSeconds(5), 100,
                 new CoordinatorMeters(new SimpleMeterRegistry()), RealMount.this);
         final MountCore core = new MountCore(settings, this::post, world.time.nowNanos());
 

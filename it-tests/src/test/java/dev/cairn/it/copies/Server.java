@@ -2,6 +2,7 @@ package dev.cairn.it.copies;
 
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Copy;
+import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerRequest;
@@ -61,9 +62,8 @@ final class Server extends Scheduler.Life {
     }
 
     void heard(ServerRequest sent) {
-        // A verification would hide a drop that comes too early.
         var request = !sent.hasFollowMap() ? sent
-                : sent.toBuilder().setFollowMap(sent.getFollowMap().toBuilder().setVerifies(history.omits(Omission.NONE))).build();
+                : sent.toBuilder().setFollowMap(sent.getFollowMap().toBuilder().setVerifies(history.verifies())).build();
         var decision = core.decide(history.omits(Omission.NONE) ? request : altered(request), history.time.nowNanos());
         if (history.omits(Omission.REPORT_IS_REFUSED_WITHOUT_A_HOLDER) && decision.sends().stream()
                 .anyMatch(message -> message.getReply().getRefused().getKind() == Refused.Kind.WRITES_LOST)) {
@@ -80,6 +80,9 @@ final class Server extends Scheduler.Life {
         }
         if (history.omits(Omission.DAMAGE_IS_REPORTED) && request.hasFollowMap()) {
             altered.getFollowMapBuilder().clearDamaged();
+        }
+        if (history.omits(Omission.PARITY_SECTOR_IS_WRITTEN_WHOLE) && request.hasFollowMap()) {
+            altered.getFollowMapBuilder().getDamagedBuilderList().forEach(CopyBlocks.Builder::clearBadSectors);
         }
         return altered.build();
     }

@@ -1,5 +1,7 @@
 package dev.cairn.it.copies;
 
+import static dev.cairn.it.copies.Block.DATA_CELLS;
+
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
@@ -8,14 +10,20 @@ import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.maintenance.repair.ServerAccount;
+import dev.cairn.proto.Manifest;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotTx;
 import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.BiConsumer;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
@@ -23,28 +31,42 @@ import java.util.stream.Stream;
 final class StoredFiles {
     private final ClusterHistory world;
     private final ServerState state;
+    private final ChunkIo io;
     private final SnapshotTx view;
 
     StoredFiles(ClusterHistory world, ServerState state) {
+        this(world, state, List.of());
+    }
+
+    StoredFiles(ClusterHistory world, ServerState state, List<Disk> lost) {
         this.world = world;
         this.state = state;
         var map = state.chunks().toMessage().toBuilder();
         var media = new HashMap<Integer, BlockDevice>();
         for (var device : map.getDevicesBuilderList()) {
-            var disk = world.disk(device.setOut(false).getUuid());
+            var disk = world.disk(device.getUuid());
+            device.setOut(lost.contains(disk));
             media.put(device.getNr(), disk.direct(disk.cached));
         }
-        var io = ChunkIo.of(ChunkMap.of(map.build()), media);
-        view = new SnapshotTx(new CommittedItems(state.manifest(), io.device(Role.METADATA), World.FSID, 1 << 20), 0, io.device(Role.DATA),
+        io = ChunkIo.of(ChunkMap.of(map.build()), media);
+        view = open(state.manifest());
+    }
+
+    private SnapshotTx open(Manifest manifest) {
+        return new SnapshotTx(new CommittedItems(manifest, io.device(Role.METADATA), World.FSID, 1 << 20), 0, io.device(Role.DATA),
                 state.report(), 0, state.format());
     }
 
     /// @param excused whether the file at a path may give an error
     void requireReadable(Kind harm, Predicate<String> excused) {
-        world.ledger.contents(state).files().forEach((path, stamps) -> {
+        requireReadable(view, world.ledger.contents(state).files(), harm, excused);
+    }
+
+    private void requireReadable(SnapshotTx tx, Map<String, List<Integer>> files, Kind harm, Predicate<String> excused) {
+        files.forEach((path, stamps) -> {
             var plan = new DataPlan();
             try {
-                FileProgram.planRead(view, FileProgram.find(view, path), plan);
+                FileProgram.planRead(tx, FileProgram.find(tx, path), plan);
                 FileProgram.requireContents(world, path, plan, stamps);
             } catch (DeviceException | Errno.Failure | CommittedItems.Unreadable e) {
                 if (!excused.test(path)) {
@@ -53,6 +75,33 @@ final class StoredFiles {
                 world.count("files damaged after a warning");
             }
         });
+    }
+
+    void requireSnapshots() {
+        forEachSnapshot((tx, files) -> requireReadable(tx, files, Kind.SILENT_LOSS, _ -> false));
+    }
+
+    private void forEachSnapshot(BiConsumer<SnapshotTx, Map<String, List<Integer>>> action) {
+        var table = state.snapshots();
+        table.all().forEach(info -> action.accept(open(table.manifest(info.getNr())), world.ledger.snapshots.get(info.getName())));
+    }
+
+    /// The written blocks of all files, in the snapshots too.
+    List<Block> blocks() {
+        var blocks = new LinkedHashSet<Block>();
+        addBlocks(view, world.ledger.contents(state).files(), blocks);
+        forEachSnapshot((tx, files) -> addBlocks(tx, files, blocks));
+        return List.copyOf(blocks);
+    }
+
+    private static void addBlocks(SnapshotTx tx, Map<String, List<Integer>> files, Set<Block> blocks) {
+        files.forEach((path, stamps) -> FileData.mapExtents(tx, FileProgram.find(tx, path), 0, (logical, place, count, unwritten, _) -> {
+            for (int i = 0; i < count && !unwritten; i++) {
+                blocks.add(new Block(Role.DATA, place + i,
+                        stamps.stream().skip((logical + i) * DATA_CELLS).limit(DATA_CELLS).mapToInt(Integer::intValue).toArray()));
+            }
+            return true;
+        }));
     }
 
     /// What `cairn check` finds.

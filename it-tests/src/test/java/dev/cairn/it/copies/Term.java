@@ -123,6 +123,7 @@ final class Term extends Link.Caller {
                 return;
             }
             batch.forEach(this::note);
+            world.journalled(batch, state);
         }
         append.finish().run();
         decision.sends().stream().filter(message -> !journal.withholds(message))
@@ -141,6 +142,8 @@ final class Term extends Link.Caller {
     private void note(ServerEvent event) {
         if (event.hasMergeApplied()) {
             world.count("merges");
+        } else if (event.hasSnapshotCreated()) {
+            world.count("snapshots");
         } else if (event.getLogRecorded().getQuarantines()) {
             world.count("quarantines");
         }

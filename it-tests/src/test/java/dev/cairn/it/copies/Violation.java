@@ -6,6 +6,10 @@ final class Violation extends AssertionError {
         /// A copy lacks committed bytes that it does not miss, or a block is missing in all its copies.
         INVARIANT,
         STALE_READ,
+        /// A read has failed, although no more fragments are bad than the code bears.
+        UNREADABLE,
+        /// A scrub or a verification has left a fragment bad.
+        UNHEALED,
         /// A call has landed after its gate has confirmed a higher version.
         LATE_CALL,
         OVERLAP,

@@ -8,6 +8,7 @@ import dev.cairn.block.UnreachableException;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeDevice;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -34,6 +35,8 @@ abstract class World {
     /// By sender and receiver.
     final long[][] cutUntil = new long[ADDRESSES][ADDRESSES];
     final long latencyNanos;
+    /// When a disk last rotted or got a bad sector.
+    long harmedAtNanos;
     private final Map<ByteString, Disk> disksByUuid = new HashMap<>();
     private final Consumer<String> log;
 
@@ -51,9 +54,6 @@ abstract class World {
 
     /// The disk's record in the map of its node's server, or null.
     abstract VolumeDevice device(Disk disk);
-
-    /// Negative: what a cell holds that is damaged now.
-    abstract int damagedStamp();
 
     abstract boolean wasCommitted(int stamp);
 
@@ -111,6 +111,12 @@ abstract class World {
 
     <T> T any(List<T> things) {
         return things.get(random.nextInt(things.size()));
+    }
+
+    <T> List<T> some(int count, List<T> things) {
+        var shuffled = new ArrayList<>(things);
+        Collections.shuffle(shuffled, random);
+        return shuffled.subList(0, count);
     }
 
     Disk disk(ByteString uuid) {

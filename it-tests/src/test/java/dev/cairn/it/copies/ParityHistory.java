@@ -1,0 +1,219 @@
+package dev.cairn.it.copies;
+
+import static dev.cairn.it.copies.Scheduler.SECOND;
+
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.ForwardingDevice;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Code;
+import dev.cairn.chunks.Copy;
+import dev.cairn.it.copies.Violation.Kind;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.quorum.state.ServerState;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+
+/// A whole cluster that is converted to parity under its programs, fails, rots and is scrubbed. Then it is converted again, is filled, or
+/// meets the [Operator]. Until that operator comes, [Fragments] checks each commit, each change of the map and each overwrite.
+final class ParityHistory extends ClusterHistory {
+    private static final int DISK_BYTES = 128 << 20;
+
+    private final ChunkMap map = new ChunkMap();
+    private final Fragments fragments = new Fragments(this, map);
+    private final Code firstCode;
+    private final long ending;
+    /// Mounts do not keep off the sectors of committed blocks, as on a volume that is nearly full.
+    private final boolean sharesSectors = oneIn(2);
+    private Code code = Code.replicas(2);
+    /// Of the files and the snapshots. Null once the operator has come.
+    private List<Block> committed = List.of();
+
+    ParityHistory(long seed, Omission omission, Consumer<String> log) {
+        super(seed, omission, log);
+        firstCode = Fragments.CODES.get(Math.floorMod(seed, Fragments.CODES.size()));
+        ending = seed % 4;
+    }
+
+    @Override
+    boolean playsParity() {
+        return true;
+    }
+
+    @Override
+    void installDisks(List<Machine> members) {
+        int count = members.size() * Math.ceilDiv(firstCode.width(), members.size()) + random.nextInt(2);
+        for (int i = 0; i < count; i++) {
+            install(new OwnedDisk(this, members.get(i % members.size()), DISK_BYTES));
+        }
+    }
+
+    @Override
+    BlockDevice dataOfAMount(BlockDevice data) {
+        return new ForwardingDevice(data) {
+            @Override
+            public int sectorBlocks(long byteOffset) {
+                return sharesSectors ? 1 : data.sectorBlocks(byteOffset);
+            }
+
+            @Override
+            public boolean acceptsPartialWrite(long byteOffset) {
+                return omits(Omission.PARITY_BLOCK_NEVER_CHANGES) || data.acceptsPartialWrite(byteOffset);
+            }
+
+            @Override
+            public void write(long byteOffset, MemorySegment from) throws DeviceException {
+                long keptBytes = omits(Omission.PARITY_BLOCK_NEVER_CHANGES) ? byteOffset % blockBytes() : 0;
+                var whole = keptBytes == 0 ? from : Arena.ofAuto().allocate(blockBytes(), blockBytes());
+                if (keptBytes > 0) {
+                    data.read(byteOffset - keptBytes, whole);
+                    whole.asSlice(keptBytes).copyFrom(from);
+                }
+                data.write(byteOffset - keptBytes, whole);
+            }
+        };
+    }
+
+    @Override
+    void journalled(List<ServerEvent> batch, ServerState state) {
+        if (committed == null) {
+            return;
+        }
+        if (state.chunks().version() != map.version()) {
+            map.apply(state.chunks().toMessage());
+        }
+        if (batch.stream().anyMatch(event -> event.hasLogRecorded() || event.hasSnapshotDeleted())) {
+            committed = new StoredFiles(this, state).blocks();
+        }
+        committed.forEach(fragments::requireCommitted);
+    }
+
+    /// Parity may look like any stamp.
+    @Override
+    boolean wasCommitted(int stamp) {
+        return Cells.isOfData(stamp);
+    }
+
+    @Override
+    void overwritten() {
+        if (committed != null) {
+            committed.forEach(fragments::requireCommitted);
+        }
+    }
+
+    @Override
+    void happen() {
+        found();
+        time.sleep(upTo(6 * SECOND));
+        if (!convert(firstCode)) {
+            throw new Violation(Kind.STUCK, "%d disks do not get the code %s".formatted(disks.size(), firstCode));
+        }
+        failOneMachine();
+        loseAllPower();
+        drill();
+        scrub();
+        if (ending == 0) {
+            committed = null;
+            letTheOperatorErr();
+            return;
+        }
+        if (ending == 1) {
+            fill();
+        } else {
+            convert(ending == 2 ? Code.replicas(2) : any(Fragments.CODES));
+        }
+        new StoredFiles(this, original.replay(original.log)).requireSnapshots();
+        checkTheEnd(original);
+    }
+
+    /// Returns false if the server refuses.
+    private boolean convert(Code wanted) {
+        say(() -> "the operator converts from %s to %s".formatted(code, wanted));
+        if (commands.manage(machines.getFirst(), ManageCopies.newBuilder().setPolicy(Fragments.withCode(map.policy(), wanted))).isEmpty()) {
+            return false;
+        }
+        time.sleep(upTo(4 * SECOND));
+        switch (random.nextInt(3)) {
+            case 0 -> failOneMachine();
+            case 1 -> loseAllPower();
+            default -> recoverWithout(some(Math.min(code.m(), wanted.m()), disks));
+        }
+        await("the conversion to %s does not end".formatted(wanted), () -> isRepaired(original)
+                && map.chunks(Role.DATA).stream().allMatch(chunk -> hasForm(chunk, wanted)));
+        code = wanted;
+        count(wanted.hasParity() ? "conversions to parity" : "conversions to replicas");
+        return true;
+    }
+
+    private static boolean hasForm(Chunk chunk, Code form) {
+        return chunk.copies().size() == form.width() && chunk.copies().stream().allMatch(copy -> copy.k() == form.k())
+                && chunk.copies().stream().map(Copy::device).distinct().count() == form.width();
+    }
+
+    private void loseAllPower() {
+        var members = original.running();
+        members.forEach(machine -> machine.die(true, upTo(2 * SECOND)));
+        await("repair does not end", () -> members.stream().allMatch(Machine::isUp) && isRepaired(original));
+        awaitFsyncs(original);
+    }
+
+    /// Any m disks may go, or a machine if the code allows that. The disks' journal first has to learn that the repair has ended.
+    private void drill() {
+        await("repair does not end", () -> isRepaired(original));
+        commands.manage(machines.getFirst(), ManageCopies.newBuilder().setSyncJournal(true));
+        for (int left = 3; left > 0; left--) {
+            time.sleep(upTo(2 * SECOND));
+            var members = original.running();
+            recoverWithout(members.size() * code.m() >= code.width() && oneIn(2) ? any(members).disks : some(code.m(), disks));
+        }
+    }
+
+    /// Rot behind a file's end passes the checksum, so a scrub has to compare the fragments.
+    private void scrub() {
+        var blocks = committed;
+        fragments.spoil(blocks, some(code.m(), disks), true);
+        new StoredFiles(this, original.replay(original.log)).requireReadable(Kind.UNREADABLE, _ -> false);
+        var mount = any(original.running()).mount;
+        var complete = new AtomicBoolean();
+        mount.spawn(() -> complete.set(disks.stream().allMatch(disk -> mount.scrubber.scrub(device(disk).getNr()))));
+        await("the scrub does not end", complete::get);
+        time.sleep(3 * SECOND);
+        await("the scrub's repair does not end", () -> isRepaired(original));
+        blocks.stream().filter(committed::contains).forEach(fragments::requireHealed);
+        count("scrubs");
+        // Bad sectors may be left under blocks that were freed meanwhile, and the next stage counts its own losses.
+        disks.forEach(Disk::calm);
+        drill();
+    }
+
+    private void fill() {
+        var members = original.running();
+        members.forEach(machine -> machine.program.stopping = true);
+        await("a program does not stop", () -> members.stream().allMatch(machine -> machine.program.hasStopped));
+        var filler = new Filler(this, members.getFirst().program);
+        onTheFirstMount("the fill does not end", filler::fill);
+        var pulled = some(code.m(), ownedDisks());
+        pulled.forEach(disk -> ((Machine) disk.node).unplug(disk));
+        onTheFirstMount("a full volume takes no deletion or write without " + pulled, filler::reuseEveryOtherBlock);
+        pulled.forEach(disk -> ((Machine) disk.node).plugIn(disk));
+        onTheFirstMount("the filling cannot be deleted", filler::empty);
+        time.sleep(3 * SECOND);
+        members.forEach(machine -> machine.program = new FileProgram(this, machine.mount));
+        count("fills");
+    }
+
+    private void onTheFirstMount(String failure, Runnable work) {
+        var done = new AtomicBoolean();
+        machines.getFirst().mount.spawn(() -> {
+            work.run();
+            done.set(true);
+        });
+        await(failure, done::get);
+    }
+}
