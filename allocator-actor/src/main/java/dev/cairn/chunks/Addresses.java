@@ -18,9 +18,10 @@ final class Addresses {
         end = pools.end(space);
     }
 
-    Extent take(long blocksMax) {
+    /// @param blocksMax counted from the start of the sector that k blocks share
+    Extent take(long blocksMax, int k) {
         var blocks = gaps.isEmpty() ? new Extent(end, blocksMax) : gaps.within(0, end, 1).getFirst();
-        blocks = new Extent(blocks.start(), Math.min(blocksMax, blocks.count()));
+        blocks = new Extent(blocks.start(), Math.min(blocksMax - blocks.start() % k, blocks.count()));
         gaps.exclude(blocks);
         end = Math.max(end, blocks.end());
         givenBlocks += blocks.count();

@@ -38,6 +38,20 @@ public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> lea
         return copies.stream().anyMatch(Copy::isFragment);
     }
 
+    /// The most blocks that share a sector in one of the copies.
+    public int widestK() {
+        int k = 1;
+        for (var copy : copies) {
+            k = Math.max(k, copy.k());
+        }
+        return k;
+    }
+
+    /// Whether some copy belongs to another code than the one with this k.
+    public boolean hasOtherCodeThan(int k) {
+        return copies.stream().anyMatch(copy -> copy.k() != k);
+    }
+
     public boolean isOn(int deviceNr) {
         return copies.stream().anyMatch(copy -> copy.device() == deviceNr);
     }

@@ -327,7 +327,7 @@ public final class ChunkMap {
     }
 
     /// The blocks that can be decoded when each copy has what `holdings` says.
-    static ExtentSet decodable(Collection<Copy> copies, Function<Copy, List<Extent>> holdings) {
+    public static ExtentSet decodable(Collection<Copy> copies, Function<Copy, List<Extent>> holdings) {
         var held = new ExtentSet();
         var changes = new TreeMap<Long, List<Copy>>();
         for (var copy : copies) {

@@ -1,6 +1,11 @@
 package dev.cairn.chunks;
 
+import dev.cairn.proto.CopyPolicy;
 import java.util.List;
+import java.util.Optional;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
 /// The form in which blocks are stored: any `k` of `k + m` fragments give a block back. Replicas are the case k = 1.
@@ -18,6 +23,32 @@ public record Code(int k, int m) {
 
     public static Code replicas(int count) {
         return new Code(1, count - 1);
+    }
+
+    /// Reads what [#toString] writes.
+    ///
+    /// @throws IllegalArgumentException if the text is neither a number nor an allowed form of parity
+    public static Code parse(String text) {
+        return text.matches("[+]?[0-9]{1,9}") ? replicas(Integer.parseInt(text))
+                : withParity().filter(code -> code.toString().equals(text)).findFirst().orElseThrow(() -> new IllegalArgumentException(
+                        "want a number from 0 on, or parity such as 4+2, with 2, 4 or 8 before the plus and 1 to 3 behind it"));
+    }
+
+    /// All allowed forms of parity.
+    public static Stream<Code> withParity() {
+        return PARITY_KS.stream().flatMap(k -> IntStream.rangeClosed(1, M_MAX).mapToObj(m -> new Code(k, m)));
+    }
+
+    /// Why so many working disks cannot carry this code. Replicas make do with any number.
+    public Optional<String> whyNotOn(int disks) {
+        var possible = withParity().filter(code -> code.width() <= disks).map(Code::toString).collect(Collectors.joining(", "));
+        return !hasParity() || width() <= disks ? Optional.empty()
+                : Optional.of("%s needs %d working disks, and the volume has %d, which can carry %s".formatted(this, width(), disks,
+                        possible.isEmpty() ? "only replicas" : possible + " or replicas"));
+    }
+
+    public CopyPolicy.Builder applyTo(CopyPolicy.Builder policy) {
+        return policy.setDataK(hasParity() ? k : 0).setDataCopies(m + 1);
     }
 
     public boolean hasParity() {

@@ -4,12 +4,10 @@ import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.CopiesReport;
-import dev.cairn.proto.VolumeDevice;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.function.Function;
 
 /// Works out from the map how well a volume is protected at this moment. A copy counts when its device is in and it misses no block of
 /// its chunk that is in use.
@@ -47,7 +45,11 @@ public final class Protection {
             report.addDevices(device);
             report.setRepairBytesLeft(report.getRepairBytesLeft() + (device.getDevice().getOut() ? 0 : device.getMissingBytes()));
         }
-        return report.setPolicy(map.policy()).setDataCopies(spread.domainsWanted(Role.DATA))
+        if (report.hasUnconvertedBytes()) {
+            long usedBytes = (pools.policy().dataBlocks() - pools.dataFree().blocks()) * Role.DATA.blockBytes();
+            report.setConvertedBytes(usedBytes - report.getUnconvertedBytes());
+        }
+        return report.setPolicy(map.policy()).setDataCopies(spread.layout(Role.DATA).fatalDisks())
                 .setMetadataCopies(Math.max(spread.copies(Role.METADATA), spread.domainsWanted(Role.METADATA)));
     }
 
@@ -66,10 +68,10 @@ public final class Protection {
             var device = devices.get(copy.device());
             long missingBytes = map.missesAny(copy, blocks)
                     ? usedBytes(space, map.missing(copy).within(blocks.start(), blocks.end(), Integer.MAX_VALUE)) : 0;
-            device.setPlacedBytes(device.getPlacedBytes() + chunk.bytes())
-                    .setMissingBytes(device.getMissingBytes() + (chunk.leaving().contains(copy) ? 0 : missingBytes));
+            device.setPlacedBytes(device.getPlacedBytes() + copy.bytes(blocks.count()))
+                    .setMissingBytes(device.getMissingBytes() + (chunk.leaving().contains(copy) ? 0 : missingBytes / copy.k()));
             if (withUsage) {
-                device.setUsedBytes(device.getUsedBytes() + usedBytes);
+                device.setUsedBytes(device.getUsedBytes() + usedBytes / copy.k());
             }
             if (map.isIn(copy)) {
                 in.add(copy);
@@ -79,33 +81,35 @@ public final class Protection {
                 }
             }
         }
-        if (whole.isEmpty()) {
-            long unreachable = usedBytes(space, map.heldByAny(in, blocks).outside(blocks));
+        if (!Copy.areDecodable(whole)) {
+            var unreachable = map.heldByAny(in, blocks).outside(blocks);
+            report.setUnreachableBytes(report.getUnreachableBytes() + usedBytes(space, unreachable));
             // These blocks wait for a device or an operator, and not for repair.
-            report.setUnreachableBytes(report.getUnreachableBytes() + unreachable)
-                    .setRepairBytesLeft(report.getRepairBytesLeft() - unreachable * chunk.staying().stream().filter(map::isIn).count());
+            for (var copy : chunk.staying().stream().filter(one -> map.isIn(one) && map.missesAny(one, blocks)).toList()) {
+                var waiting = unreachable.stream()
+                        .flatMap(one -> map.missing(copy).within(one.start(), one.end(), Integer.MAX_VALUE).stream());
+                report.setRepairBytesLeft(report.getRepairBytesLeft() - usedBytes(space, waiting.toList()) / copy.k());
+            }
         }
-        int enough = space == Role.METADATA && map.policy().getMetadataCopies() == 0
-                ? Math.min(Spread.METADATA_COPIES_MIN, spread.domainsWanted(space)) : spread.domainsWanted(space);
-        if (spread.domains(whole) < enough) {
-            long bytes = spread.domains(in) < enough ? usedBytes(space, List.of(blocks)) : behindBytes;
+        if (!areEnough(chunk, whole)) {
+            long bytes = areEnough(chunk, in) ? behindBytes : usedBytes(space, List.of(blocks));
             report.setUnderprotectedBytes(report.getUnderprotectedBytes() + bytes);
         }
-        report.setFewestMachines(Math.min(report.getFewestMachines(), distinct(whole, VolumeDevice::getNodeId)))
-                .setFewestDisks(Math.min(report.getFewestDisks(), distinct(whole, Spread::drive)));
+        if (chunk.hasOtherCodeThan(spread.layout(space).k())) {
+            report.setUnconvertedBytes(report.getUnconvertedBytes() + usedBytes(space, List.of(blocks)));
+        }
+        report.setFewestMachines(Math.min(report.getFewestMachines(), Losses.fatal(whole, copy -> spread.machine(copy.device()))))
+                .setFewestDisks(Math.min(report.getFewestDisks(), Losses.fatal(whole, copy -> Spread.drive(map.device(copy.device())))));
         if (space == Role.METADATA) {
             report.setFewestMetadataCopies(Math.min(report.getFewestMetadataCopies(), chunk.copies().size()));
         }
     }
 
-    private int distinct(List<Copy> copies, Function<VolumeDevice, Object> key) {
-        var keys = new ArrayList<>(copies.size());
-        for (var copy : copies) {
-            var one = key.apply(map.device(copy.device()));
-            if (!keys.contains(one)) {
-                keys.add(one);
-            }
-        }
-        return keys.size();
+    /// A chunk that is being converted needs the protection of either code.
+    private boolean areEnough(Chunk chunk, List<Copy> copies) {
+        int fatalMax = chunk.space() == Role.METADATA && map.policy().getMetadataCopies() == 0 ? Spread.replicasMin(map.policy())
+                : Integer.MAX_VALUE;
+        return chunk.copies().stream().map(copy -> spread.layout(chunk.space(), copy.k()))
+                .anyMatch(layout -> layout.protects(copies, Math.min(fatalMax, layout.fatalDisks())));
     }
 }

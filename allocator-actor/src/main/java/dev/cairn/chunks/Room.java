@@ -30,6 +30,13 @@ final class Room {
         long droppedUnits;
         /// Taken by chunks that are not wholly free.
         long usedUnits;
+        /// Taken by copies of data that stay.
+        long dataUnits;
+
+        /// One of its devices, which stands for all in a [Layout].
+        int nr() {
+            return devices.getFirst().nr;
+        }
 
         long projectedUnits() {
             return freeUnits + comingUnits;
@@ -42,17 +49,22 @@ final class Room {
 
     private final Map<String, Domain> domains = new TreeMap<>();
     private final Map<Integer, Device> devices = new HashMap<>();
+    private final Map<String, List<Domain>> machines = new TreeMap<>();
+    private final Spread spread;
     /// Stands for the devices that take no new copies.
     private final Domain nowhere = new Domain();
     private final RandomGenerator random;
 
     Room(ChunkMap map, Spread spread, RandomGenerator random) {
         this.random = random;
+        this.spread = spread;
         for (var device : spread.usable()) {
             long first = Math.ceilDiv(device.getFirstByte(), UNIT_BYTES);
             long units = device.getEndByte() / UNIT_BYTES - first;
             if (!device.getOut() && units > 0) {
-                var domain = domains.computeIfAbsent(spread.domain(device.getNr()), _ -> new Domain());
+                // Fragments need their own drives also while they are converted to replicas.
+                var name = map.hasParity() ? spread.drive(device.getNr()) : spread.domain(device.getNr());
+                var domain = domains.computeIfAbsent(name, _ -> new Domain());
                 domain.devices.add(new Device(device.getNr(), domain, new ExtentSet(List.of(new Extent(first, units)))));
                 domain.sizeUnits += units;
                 devices.put(device.getNr(), domain.devices.getLast());
@@ -61,10 +73,18 @@ final class Room {
         for (var space : Role.values()) {
             for (var chunk : map.chunks(space)) {
                 chunk.copies().forEach(copy -> occupy(copy, chunk));
-                chunk.leaving().forEach(copy -> domain(copy).comingUnits += units(chunk));
+                count(chunk, 1);
             }
         }
         devices.values().forEach(device -> device.domain.freeUnits += device.free.blocks());
+        domains.values().forEach(domain -> machines.computeIfAbsent(spread.machine(domain.nr()), _ -> new ArrayList<>()).add(domain));
+    }
+
+    private void count(Chunk chunk, int sign) {
+        chunk.leaving().forEach(copy -> domain(copy).comingUnits += sign * units(chunk, copy.k()));
+        if (chunk.space() == Role.DATA) {
+            chunk.staying().forEach(copy -> domain(copy).dataUnits += sign * units(chunk, copy.k()));
+        }
     }
 
     private void occupy(Copy copy, Chunk chunk) {
@@ -75,8 +95,14 @@ final class Room {
         }
     }
 
-    static long units(Chunk chunk) {
-        return Math.ceilDiv(chunk.bytes(), UNIT_BYTES);
+    /// What one copy with this k takes. A fragment's place begins with the sector of its first block.
+    static long units(Chunk chunk, int k) {
+        return Math.ceilDiv(chunk.blocks().start() % k + chunk.blocks().count(), blocks(chunk.space(), k));
+    }
+
+    /// What these copies take together.
+    static long units(Chunk chunk, List<Copy> copies) {
+        return copies.stream().mapToLong(copy -> units(chunk, copy.k())).sum();
     }
 
     static long blocks(Role space, long units) {
@@ -97,31 +123,58 @@ final class Room {
         return devices.get(nr);
     }
 
-    Domain domain(String name) {
-        return domains.getOrDefault(name, nowhere);
+    /// By machine, one figure of each domain.
+    List<long[]> measure(ToLongFunction<Domain> units) {
+        return machines.values().stream().map(machine -> machine.stream().mapToLong(units).toArray()).toList();
     }
 
-    long projectedUnits() {
-        return domains.values().stream().mapToLong(Domain::projectedUnits).sum();
+    private long inMachineOf(Domain domain, ToLongFunction<Domain> units) {
+        long sum = 0;
+        for (var other : machines.get(spread.machine(domain.nr()))) {
+            sum += units.applyAsLong(other);
+        }
+        return sum;
     }
 
-    /// The domains for a new chunk. One with its share of all room or more has to hold a copy of every new chunk, or room is left over
-    /// in the end. The others are drawn by lot, so that a disk shares chunks with many others and is rebuilt from them all.
-    List<Domain> domainsFor(int copies, long unitsMin, long chunkUnits) {
-        var candidates = new ArrayList<>(domains.values().stream().filter(one -> one.comingUnits > 0 || one.fits(unitsMin))
-                .sorted(Comparator.comparingLong(Domain::projectedUnits).reversed()).toList());
-        long share = projectedUnits() / copies;
+    /// The room of the domain or of its machine that new copies of the length `share` would leave unused.
+    long surplusUnits(Layout layout, Domain domain, long share) {
+        return Math.max(domain.projectedUnits() - share, inMachineOf(domain, Domain::projectedUnits) - layout.now().perMachine() * share);
+    }
+
+    /// Whether new copies of the length `share` could use so many units more if those moved from one domain to the other.
+    boolean gainsByMove(Layout layout, Domain from, Domain to, long units, long share) {
+        if (from.projectedUnits() + units > share) {
+            return false;
+        }
+        var after = measure(domain -> domain.projectedUnits() + (domain == from ? units : 0) - (domain == to ? units : 0));
+        return layout.usable(after, share) - layout.usable(measure(Domain::projectedUnits), share) == units;
+    }
+
+    /// The domains for a new chunk. A domain or a machine with its share of all room or more has to hold copies of every new chunk, or
+    /// room is left over in the end. The others are drawn by lot, so that a disk shares chunks with many others and is rebuilt from all.
+    ///
+    /// @param units the room of a domain. If that includes coming units, the result may have domains for which the chunk has to wait
+    List<Domain> domainsFor(Layout layout, ToLongFunction<Domain> units, long unitsMin, long chunkUnits) {
+        var candidates = new ArrayList<>(domains.values().stream()
+                .filter(one -> units.applyAsLong(one) > one.freeUnits || one.fits(unitsMin))
+                .sorted(Comparator.comparingLong(units).reversed()).toList());
+        long share = layout.longestCopy(measure(units)) - chunkUnits;
         var chosen = new ArrayList<Domain>();
-        while (chosen.size() < copies && !candidates.isEmpty()) {
-            if (candidates.getFirst().projectedUnits() + chunkUnits < share) {
-                candidates.removeIf(one -> !one.fits(unitsMin));
-                if (!candidates.isEmpty()) {
-                    chosen.add(draw(candidates, Domain::projectedUnits));
+        var taken = new ArrayList<Integer>();
+        while (chosen.size() < layout.copies() && !candidates.isEmpty()) {
+            var next = candidates.getFirst();
+            if (units.applyAsLong(next) < share) {
+                var pressing = candidates.stream().filter(one -> inMachineOf(one, units) >= layout.now().perMachine() * share).toList();
+                var fitting = (pressing.isEmpty() ? candidates : pressing).stream().filter(one -> one.fits(unitsMin)).toList();
+                if (fitting.isEmpty()) {
+                    break;
                 }
-            } else {
-                chosen.add(candidates.getFirst());
+                int fewest = fitting.stream().mapToInt(one -> layout.neighbours(one.nr(), taken)).min().orElseThrow();
+                next = draw(fitting.stream().filter(one -> layout.neighbours(one.nr(), taken) == fewest).toList(), units);
             }
-            candidates.removeAll(chosen);
+            chosen.add(next);
+            taken.add(next.nr());
+            candidates.removeIf(one -> chosen.contains(one) || !layout.admits(one.nr(), taken));
         }
         return chosen;
     }
@@ -153,10 +206,10 @@ final class Room {
     }
 
     /// Takes a place for one more copy of the chunk. A second copy on one device goes to the end that is farther from the first.
-    Copy take(Device device, Chunk chunk) {
-        long units = units(chunk);
+    Copy take(Device device, Chunk chunk, int k, int index) {
+        long units = units(chunk, k);
         long block = chunk.blocks().start();
-        var twin = chunk.copies().stream().filter(copy -> copy.device() == device.nr).findFirst();
+        var twin = chunk.copies().stream().filter(copy -> copy.device() == device.nr && copy.k() == k).findFirst();
         long unit;
         if (twin.isEmpty()) {
             unit = device.free.takeFit(units, 0).start();
@@ -169,18 +222,17 @@ final class Room {
             device.free.remove(unit, units);
         }
         device.domain.freeUnits -= units;
-        return Copy.at(chunk.space(), block, device.nr, unit * UNIT_BYTES);
+        return Copy.at(chunk.space(), block, device.nr, unit * UNIT_BYTES, k, index);
     }
 
     /// Accounts for the copies that a chunk loses or that begin or cease to leave. Their places are not free before a later step.
     void changed(Chunk before, Chunk after) {
-        long units = units(after);
-        before.leaving().forEach(copy -> domain(copy).comingUnits -= units);
-        after.leaving().forEach(copy -> domain(copy).comingUnits += units);
+        count(before, -1);
+        count(after, 1);
         for (var copy : before.copies()) {
             if (!after.copies().contains(copy)) {
-                domain(copy).comingUnits += units;
-                domain(copy).droppedUnits += units;
+                domain(copy).comingUnits += units(after, copy.k());
+                domain(copy).droppedUnits += units(after, copy.k());
             }
         }
     }

@@ -139,7 +139,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     /// The label of a new volume with owned devices.
     public static DeviceLabel ofCluster(long fsid, long metadataBlocks, long dataBlocks, QuorumSlot slot, boolean compliance) {
         return new DeviceLabel(Role.METADATA, fsid, 0, Part.of(Role.METADATA, metadataBlocks), Part.of(Role.DATA, dataBlocks), Instant.now(),
-                SlotTable.of(List.of()), true, 0, newSecret(), false, compliance, Formats.NEWEST).foundedBy(slot);
+                SlotTable.of(List.of()), true, 0, newSecret(), false, compliance, Formats.DEFAULT).foundedBy(slot);
     }
 
     /// The same volume with owned devices, and with this slot as the only one of a new group.

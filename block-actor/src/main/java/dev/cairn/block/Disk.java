@@ -14,7 +14,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// A file or block device that one node owns or is about to own, open for this process alone. Its label is the volume's without the
-/// secret, and names the disk in its data part. The label changes only when the disk grows.
+/// secret, and names the disk in its data part. The label changes only when the disk grows or the format rises.
 public final class Disk implements AutoCloseable {
     /// Copies of chunks begin behind the label.
     public static final long FIRST_BYTE = LabelArea.BYTES;
@@ -163,6 +163,14 @@ public final class Disk implements AutoCloseable {
         var label = LabelArea.read(file);
         if (label.data().bytes() < bytes) {
             LabelArea.write(file, label.withBlocks(label.metadata().blocks(), bytes / file.blockBytes()));
+        }
+    }
+
+    /// Keeps older programs off the disk, also those that are given no state directory.
+    public void raiseFormat(int format) throws DeviceException {
+        var label = LabelArea.read(file);
+        if (label.format() < format) {
+            LabelArea.write(file, label.withFormat(format));
         }
     }
 

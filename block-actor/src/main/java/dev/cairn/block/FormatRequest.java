@@ -25,7 +25,7 @@ public record FormatRequest(Path metaPath, Path dataPath, OptionalLong metaBytes
     public FormatRequest(Path metaPath, Path dataPath, OptionalLong metaBytes, OptionalLong dataBytes, List<QuorumSlot> slots,
             long dataAllocZoneBlocks, long minimumMetaBytes, long minimumDataBytes, boolean allowSmall, boolean force) {
         this(metaPath, dataPath, metaBytes, dataBytes, slots, dataAllocZoneBlocks, minimumMetaBytes, minimumDataBytes, allowSmall, force, false, false,
-                Formats.NEWEST, 1);
+                Formats.DEFAULT, 1);
     }
 
     public FormatRequest {

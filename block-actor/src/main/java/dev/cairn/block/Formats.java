@@ -11,8 +11,12 @@ public final class Formats {
     public static final int V3 = 3;
     /// Needs Cairn 0.3 on every node.
     public static final int V4 = 4;
-    /// The format of new volumes, and the highest one that this program opens.
-    public static final int NEWEST = V4;
+    /// Parity. Needs Cairn 0.5 on every node, so a volume gets this format only when an operator asks for parity.
+    public static final int V5 = 5;
+    /// The format of new volumes, and the one that `cairn upgrade` gives.
+    public static final int DEFAULT = V4;
+    /// The highest format that this program opens.
+    public static final int NEWEST = V5;
 
     private Formats() {}
 

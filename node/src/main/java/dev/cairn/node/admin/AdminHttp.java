@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import com.google.protobuf.MessageOrBuilder;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
+import dev.cairn.chunks.Code;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
@@ -46,7 +47,7 @@ import org.slf4j.LoggerFactory;
 ///     POST /mount?dir=DIR, /unmount?dir=DIR[&lazy=true], /sync, /check[?recount=true], /stop[?lazy=true], /resize[?meta=BYTES][&data=BYTES],
 ///     /scrub?do=start|status|stop[&rate=BYTES][&restart=true],
 ///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade, /invite?seconds=N, /disks[?add=PATH],
-///     /copies?do=list[&usage=true], /copies?do=set[&data=N][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
+///     /copies?do=list[&usage=true], /copies?do=set[&data=N|K+M][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
 ///     /copies?do=set&metadata_on=auto|any|NR,..., /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
 ///     /copies?do=cancel&device=NR,..., /copies?do=try-set&..., /copies?do=try-replace&device=NR,...&node=NODE&bytes=BYTES[&force=true],
 ///     /copies?do=try-add&path=PATH, /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE]
@@ -225,7 +226,8 @@ public final class AdminHttp implements AutoCloseable {
             case "try-replace" -> orders.tryReplace(devices(query), query.getOrDefault("node", ""), bytes(query, "bytes").orElse(0),
                     flag(query, "force"));
             case "set", "try-set" -> orders.setPolicy(policy -> {
-                Optional.ofNullable(query.get("data")).map(Integer::valueOf).ifPresent(policy::setDataCopies);
+                // A plus that was not escaped arrives as a space.
+                Optional.ofNullable(query.get("data")).ifPresent(form -> Code.parse(form.replace(' ', '+')).applyTo(policy));
                 Optional.ofNullable(query.get("metadata")).map(Integer::valueOf).ifPresent(policy::setMetadataCopies);
                 Optional.ofNullable(query.get("rebuild_after")).map(Integer::valueOf).ifPresent(policy::setRebuildAfterSeconds);
                 Optional.ofNullable(query.get("scrub_days")).map(Integer::valueOf).ifPresent(policy::setScrubEveryDays);

@@ -2,6 +2,7 @@ package dev.cairn.node.admin;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.block.Disk;
+import dev.cairn.block.Formats;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.CopiesReport;
@@ -10,6 +11,7 @@ import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.JournalArea;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.locks.LockSupport;
@@ -67,8 +69,13 @@ public record CopyOrders(LocalVolume volume, Function<CopiesReport, ClusterCopie
         return view.apply(ask(ManageCopies.newBuilder().setWantsUsage(withUsage)));
     }
 
-    ClusterCopies setPolicy(UnaryOperator<CopyPolicy.Builder> change, boolean force, boolean dryRun) {
-        var policy = change.apply(ask(ManageCopies.newBuilder()).getPolicy().toBuilder());
+    ClusterCopies setPolicy(UnaryOperator<CopyPolicy.Builder> change, boolean force, boolean dryRun) throws IOException {
+        var before = ask(ManageCopies.newBuilder()).getPolicy();
+        var policy = change.apply(before.toBuilder());
+        if (policy.getDataK() != 0 && before.getDataK() == 0) {
+            // An older server would read 4+2 as three replicas.
+            RunningUpgrade.requireNewSlots(volume.devices().label(), volume.keyring(), Formats.V5);
+        }
         return view.apply(ask(ManageCopies.newBuilder().setPolicy(policy).setForce(force).setDryRun(dryRun)));
     }
 

@@ -22,26 +22,30 @@ final class RunningUpgrade {
 
     private RunningUpgrade() {}
 
-    static FormatRaised run(DeviceLabel label, Keyring keyring, ServerQuestion server) throws IOException {
-        if (label.format() < Formats.NEWEST) {
-            for (var slot : label.slots().all()) requireNew(label, keyring, slot);
-        }
+    static FormatRaised run(DeviceLabel label, Keyring keyring, ServerQuestion server, int format) throws IOException {
+        requireNewSlots(label, keyring, format);
         try {
-            return server.raiseFormat(Formats.NEWEST, SERVER_WITHIN);
+            return server.raiseFormat(format, SERVER_WITHIN);
         } catch (QuorumException e) {
             throw new IOException(e.getMessage(), e);
         }
     }
 
-    private static void requireNew(DeviceLabel label, Keyring keyring, QuorumSlot slot) throws IOException {
+    static void requireNewSlots(DeviceLabel label, Keyring keyring, int format) throws IOException {
+        if (label.format() < format) {
+            for (var slot : label.slots().all()) requireNew(label, keyring, slot, format);
+        }
+    }
+
+    private static void requireNew(DeviceLabel label, Keyring keyring, QuorumSlot slot, int format) throws IOException {
         NodeService.Description node;
         try {
             node = RemoteQuorum.describe(label.fsid(), keyring, List.of(slot.link()), SLOT_WITHIN);
         } catch (LinkException e) {
-            throw new IOException("slot %d at %s does not say its version (%s); start or remove it, then run 'cairn upgrade DIR' again"
+            throw new IOException("slot %d at %s does not say its version (%s); start or remove it, then repeat this command"
                     .formatted(slot.nr(), slot.address(), e.getMessage()), e);
         }
-        if (node.formatMax() < Formats.NEWEST) {
+        if (node.formatMax() < format) {
             throw new IOException("slot %d at %s runs Cairn %s; restart every node with Cairn %s, one at a time, then repeat this command"
                     .formatted(slot.nr(), slot.address(), node.version(), Formats.programVersion()));
         }

@@ -33,13 +33,14 @@ public final class StoppedUpgrade {
     /// @param state of a quorum slot; format 1 and the only slot need its journal
     /// @param announce gets the label before the first change
     public static FormatRaised run(NodeConfig.Volume configured, StateDirectory state, Consumer<DeviceLabel> announce) throws IOException {
-        if (configured instanceof NodeConfig.Owned && VolumeFiles.label(configured, state).format() == Formats.NEWEST) {
-            return FormatRaised.newBuilder().setFormat(Formats.NEWEST).setFormatBefore(Formats.NEWEST).build();
+        if (configured instanceof NodeConfig.Owned && VolumeFiles.label(configured, state).format() >= Formats.DEFAULT) {
+            int format = VolumeFiles.label(configured, state).format();
+            return FormatRaised.newBuilder().setFormat(format).setFormatBefore(format).build();
         }
         var volume = configured.pair();
         DeviceLabel before;
         boolean itemsRemain;
-        var raised = FormatRaised.newBuilder().setFormat(Formats.NEWEST);
+        var raised = FormatRaised.newBuilder().setFormat(Formats.DEFAULT);
         try (var devices = StoppedVolume.open(volume)) {
             before = devices.label();
             StoppedVolume.requireSilent(before.slots());

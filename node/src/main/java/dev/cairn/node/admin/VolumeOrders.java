@@ -1,6 +1,7 @@
 package dev.cairn.node.admin;
 
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.node.layout.OwnedDevices;
@@ -108,7 +109,7 @@ sealed class VolumeOrders permits ClusterOrders {
 
     FormatRaised upgrade() throws IOException {
         requireWritable();
-        var raised = RunningUpgrade.run(volume.devices().label(), volume.keyring(), volume.question());
+        var raised = RunningUpgrade.run(volume.devices().label(), volume.keyring(), volume.question(), Formats.DEFAULT);
         LOG.info("the volume had format {} and has format {} now", raised.getFormatBefore(), raised.getFormat());
         return raised;
     }

@@ -58,6 +58,11 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
         var kept = "Copies that the policy and the devices allow";
         gauges.add("cairn_copies", kept, Labels.of("kind", "data"), copies.getDataCopies());
         gauges.add("cairn_copies", kept, Labels.of("kind", "metadata"), copies.getMetadataCopies());
+        var fragments = "Fragments of each block of data; 0 without parity";
+        gauges.add("cairn_fragments", fragments, Labels.of("kind", "data"), copies.getParity().getDataFragments());
+        gauges.add("cairn_fragments", fragments, Labels.of("kind", "parity"), copies.getParity().getParityFragments());
+        gauges.add("cairn_conversion_left_bytes", "Data that has yet to get its new form", Labels.EMPTY,
+                (double) copies.getConversion().getBytesLeft());
         gauges.add("cairn_underprotected_bytes", "In use, with too few copies", Labels.EMPTY, (double) copies.getUnderprotectedBytes());
         gauges.add("cairn_unreachable_bytes", "In use, and only on devices that are out", Labels.EMPTY,
                 (double) copies.getUnreachableBytes());

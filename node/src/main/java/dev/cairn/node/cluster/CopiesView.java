@@ -1,6 +1,8 @@
 package dev.cairn.node.cluster;
 
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Spread;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
@@ -60,7 +62,8 @@ public sealed class CopiesView permits PairView {
         var copies = ClusterCopies.newBuilder().setOwnDisks(true).setSurvives(survives()).setImprovement(improvements())
                 .setSurvivesMachines(damaged ? 0 : machines()).setSurvivesDevices(damaged ? 0 : devices())
                 .setDataCopies(report.getDataCopies()).setMetadataCopies(report.getMetadataCopies())
-                .setDataCopiesWanted(policy.getDataCopies()).setMetadataCopiesWanted(policy.getMetadataCopies())
+                .setDataCopiesWanted(policy.getDataCopies())
+                .setMetadataCopiesWanted(Math.max(policy.getMetadataCopies(), Spread.replicasMin(policy)))
                 .setRepairBytesPerSecondMax(Spread.repairBytesPerSecond(policy, report.getDevicesCount()))
                 .setUnreadableBytes(unreadableBytes()).setRebuildAfterSeconds(policy.getRebuildAfterSeconds())
                 .setUnderprotectedBytes(report.getUnderprotectedBytes()).setUnreachableBytes(report.getUnreachableBytes())
@@ -70,6 +73,7 @@ public sealed class CopiesView permits PairView {
         if (report.hasDataCopiesAfter()) {
             copies.setDataCopiesAfter(report.getDataCopiesAfter());
         }
+        addForm(copies);
         if (report.getRepairBytesLeft() > 0) {
             var repair = copies.getRepairBuilder().setBytesLeft(report.getRepairBytesLeft()).setBytesDone(report.getRepairBytesDone())
                     .setBytesPerSecond(report.getRepairBytesPerSecond()).setStalledSeconds(report.getRepairStalledSeconds());
@@ -81,6 +85,34 @@ public sealed class CopiesView permits PairView {
         report.getDevicesList().stream().filter(found -> !found.getDevice().getReplaced() || found.getPlacedBytes() > 0)
                 .forEach(found -> copies.addDevices(row(found)));
         return copies.build();
+    }
+
+    private Code code() {
+        return Spread.code(report.getPolicy());
+    }
+
+    private void addForm(ClusterCopies.Builder copies) {
+        copies.setDataForm((code().hasParity() ? code() : Code.replicas(report.getDataCopies())).toString());
+        if (code().hasParity()) {
+            copies.getParityBuilder().setDataFragments(code().k()).setParityFragments(code().m());
+        }
+        if (report.hasUnconvertedBytes()) {
+            copies.getConversionBuilder().setBytesLeft(report.getUnconvertedBytes()).setBytesDone(report.getConvertedBytes())
+                    .setWaitsFor(switch (report.getConversionWait()) {
+                        case FOR_DEVICES -> "devices";
+                        case FOR_ROOM -> "room";
+                        case FOR_NOTHING, UNRECOGNIZED -> "";
+                    });
+        }
+        if (report.hasOutlook()) {
+            var outlook = report.getOutlook();
+            var after = new CopiesView(CopiesReport.newBuilder().setPolicy(outlook.getPolicy()).setDataCopies(report.getDataCopiesAfter())
+                    .setFewestMachines(outlook.getFewestMachines()).setFewestDisks(outlook.getFewestDisks()).build(), slots, nowSeconds,
+                    false).copies();
+            copies.getOutlookBuilder().setDataForm(after.getDataForm()).setDataBytes(outlook.getDataBytes())
+                    .setDataBytesBefore(outlook.getDataBytesBefore()).setSurvives(after.getSurvives())
+                    .setSurvivesMachines(after.getSurvivesMachines()).setSurvivesDevices(after.getSurvivesDevices());
+        }
     }
 
     ClusterDevice row(CopiesReport.Device found) {
@@ -144,7 +176,7 @@ public sealed class CopiesView permits PairView {
             return "nothing: damaged blocks cannot be read now";
         }
         if (machines() > 0) {
-            return anyMachines();
+            return anyMachines() + (code().hasParity() && devices() > machines() ? ", or " + any(devices(), "device") : "");
         }
         if (devices() > 0) {
             return any(devices(), "device") + (report.getFewestMachines() < 2 ? ""
@@ -206,6 +238,20 @@ public sealed class CopiesView permits PairView {
         if (slots.stream().anyMatch(slot -> !slot.getUp() || !slot.getVotes())) {
             return "bring back the slots that are missing or do not vote";
         }
+        if (report.hasUnconvertedBytes() && report.getConversionWait() == CopiesReport.ConversionWait.FOR_NOTHING
+                && report.getFewestDisks() < report.getDataCopies()) {
+            return "wait for the conversion";
+        }
+        if (code().hasParity()) {
+            var spread = new Spread(report.getDevicesList().stream().map(CopiesReport.Device::getDevice).toList(), report.getPolicy(), 0);
+            if (spread.usableDrives() < code().width()) {
+                return "give %s its %d disks: 'cairn device add PATH DIR'".formatted(code(), code().width());
+            }
+            if (spread.layout(Role.DATA).fatalMachines() < 2) {
+                return "spread %s over %d machines with at least %d %s each: 'cairn invite DIR'"
+                        .formatted(code(), Math.ceilDiv(code().width(), code().m()), code().m(), code().m() == 1 ? "disk" : "disks");
+            }
+        }
         if (machinesWithDisks() < 2) {
             return "let a second machine with disks join: 'cairn invite DIR'";
         }
@@ -233,8 +279,8 @@ public sealed class CopiesView permits PairView {
     public List<Condition> conditions() {
         var found = new ArrayList<Condition>();
         if (report.getUnreachableBytes() > 0) {
-            found.add(new Condition(Name.COPIES_UNREACHABLE, "all copies of %s are on devices that are out, so reading that waits"
-                    .formatted(Bytes.human(report.getUnreachableBytes()))));
+            found.add(new Condition(Name.COPIES_UNREACHABLE, "%s of %s are on devices that are out, so reading that waits"
+                    .formatted(code().hasParity() ? "too many fragments" : "all copies", Bytes.human(report.getUnreachableBytes()))));
         }
         if (unreadableBytes() > 0) {
             found.add(new Condition(Name.DATA_UNREADABLE, "repair has gone round blocks that cannot be read from their last copy: "

@@ -11,6 +11,7 @@ import dev.cairn.block.DiskActivity;
 import dev.cairn.block.DiskIdentity;
 import dev.cairn.block.DiskSearch;
 import dev.cairn.block.DiskStamp;
+import dev.cairn.block.Formats;
 import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
@@ -83,6 +84,9 @@ final class DiskKeeper {
         private volatile boolean refused;
         private volatile Optional<JournalPoint> wantedStamp = Optional.empty();
         private volatile boolean stamped;
+        private volatile int wantedFormat;
+        /// The label has at least this format.
+        private int format = Formats.V4;
         /// Guarded by the keeper.
         private long askedVersion;
         private volatile Optional<SlotMark> mark = Optional.empty();
@@ -253,6 +257,7 @@ final class DiskKeeper {
             probing = new DeviceHealth.Ongoing(open.path + ": a probe", System.nanoTime());
             try {
                 stampOnce(open);
+                followFormat(open);
                 followMark(open);
                 long wanted = Math.max(open.wantedGeneration, open.generation);
                 boolean due = System.nanoTime() - probedNanos > PROBE_EVERY.toNanos();
@@ -285,6 +290,14 @@ final class DiskKeeper {
         }
         open.stamped = true;
         node.news.run();
+    }
+
+    private static void followFormat(Opening open) throws DeviceException {
+        int wanted = open.wantedFormat;
+        if (wanted > open.format) {
+            open.disk.raiseFormat(wanted);
+            open.format = wanted;
+        }
     }
 
     /// The state directory may come back from a backup, and only the disks can show that.
@@ -416,6 +429,7 @@ final class DiskKeeper {
         }
         open.refused = wanted.getRefused();
         open.admitted = !wanted.getRefused();
+        open.wantedFormat = Math.min(wanted.getFormat(), Formats.NEWEST);
         boolean stores = wanted.getStoreGeneration() && open.wantedGeneration <= reported.getGeneration();
         if (wanted.hasStamp() && (stores || open.wantedStamp.isEmpty())) {
             open.disk.stampWith(wanted.getStamp());

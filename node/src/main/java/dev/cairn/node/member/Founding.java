@@ -3,15 +3,18 @@ package dev.cairn.node.member;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Disk;
+import dev.cairn.block.Formats;
 import dev.cairn.block.LabelFile;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.block.VolumeFormat;
+import dev.cairn.chunks.Spread;
 import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.stopped.StoppedVolume;
+import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.Member;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeHistory;
@@ -47,6 +50,12 @@ public record Founding(StateDirectory state) {
 
     /// @param metadataBytes with which the volume begins
     public void create(QuorumSlot address, List<Path> disks, OptionalLong metadataBytes, boolean compliance) throws IOException {
+        create(address, disks, metadataBytes, compliance, CopyPolicy.getDefaultInstance());
+    }
+
+    /// @param policy the disks have to suffice for its parity
+    public void create(QuorumSlot address, List<Path> disks, OptionalLong metadataBytes, boolean compliance, CopyPolicy policy)
+            throws IOException {
         // An interrupted attempt may have labelled some disks.
         long fsid = Files.exists(state.label()) ? unusedFsid() : VolumeFormat.randomFsid();
         try (var given = GivenDisks.open(disks, fsid); var identity = NodeIdentity.take(state.dir())) {
@@ -59,6 +68,7 @@ public record Founding(StateDirectory state) {
             }
             var label = DeviceLabel.ofCluster(fsid, metadata / Role.METADATA.blockBytes(), bytes / DATA_PART / Role.DATA.blockBytes(),
                     address, compliance);
+            label = Spread.code(policy).hasParity() ? label.withFormat(Formats.V5) : label;
             LabelFile.create(state.label(), label);
             var member = Member.newBuilder().addAllDisks(given.label(label, new MemberFile(state)));
             var devices = new ArrayList<VolumeDevice>();
@@ -66,7 +76,7 @@ public record Founding(StateDirectory state) {
                 var part = given.at(path).label(label);
                 devices.add(JournalArea.ofDisk(part.bytes()).reserve(device(part, path, identity).toBuilder()).build());
             }
-            RecordedState.found(state.journal(), FirstState.onDisks(StoppedVolume.geometry(label), devices));
+            RecordedState.found(state.journal(), FirstState.onDisks(StoppedVolume.geometry(label), devices, policy));
             finish(member, label);
         }
     }

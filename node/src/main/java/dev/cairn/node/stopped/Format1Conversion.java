@@ -63,7 +63,7 @@ public final class Format1Conversion {
         if (label.journalBorn()) check(devices, journal);
         if (label.journalBorn() || Format1Journal.isIn(journal)) Format1Journal.convert(journal, label.fsid(), devices.data());
         StoppedVolume.raiseFormat(devices, RecordedState.read(journal, label.fsid()));
-        LOG.info("volume {} had format 1 and has format {} now", label.fsidText(), Formats.NEWEST);
+        LOG.info("volume {} had format 1 and has format {} now", label.fsidText(), Formats.DEFAULT);
         deleteOldJournal(journal);
     }
 

@@ -46,7 +46,7 @@ public final class StoppedVolume {
         if (devices.label().format() < Formats.V4) {
             RecordedState.moveToDevices(devices.metadata(), devices.data(), devices.label().fsid(), recorded);
         }
-        devices.raiseFormat(Formats.NEWEST);
+        devices.raiseFormat(Formats.DEFAULT);
     }
 
     /// Gives slots new addresses, and returns all slots.

@@ -127,7 +127,8 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
             return;
         }
         new Founding(state).create(listen.get(), own,
-                up.metaSize == null ? OptionalLong.empty() : OptionalLong.of(NewVolume.parse("--meta-size", up.metaSize)), up.compliance);
+                up.metaSize == null ? OptionalLong.empty() : OptionalLong.of(NewVolume.parse("--meta-size", up.metaSize)), up.compliance,
+                up.policy());
         say("made a volume on " + String.join(", ", own.stream().map(Path::toString).toList()));
     }
 
@@ -163,7 +164,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         Relocation.settle(state.config(), up);
         var label = StoppedVolume.label(pair);
         Founding.requireOneSlot(label);
-        if (label.format() < Formats.NEWEST) {
+        if (label.format() < Formats.DEFAULT) {
             StoppedUpgrade.run(pair, state, before -> up.progress().announce(UpgradeCommand.plan(before.fsidText(), before.format())));
         }
         var founding = new Founding(state);

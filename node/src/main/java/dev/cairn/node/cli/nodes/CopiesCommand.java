@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Spread;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
@@ -21,13 +22,15 @@ import picocli.CommandLine.Parameters;
 @Command(name = "copies", description = {"Shows or sets how many copies the volume keeps, and how it repairs them.", "",
         "Copies lie on different machines, or on different devices while there is one machine. A volume that has too few of those",
         "keeps as many copies as it can. Copies are made and dropped in the background. 0 restores a default.",
+        "Parity needs K+M disks, and stores (K+M)/K bytes for a byte. Data is converted in place; --dry-run shows space and protection.",
         "See docs/operations/disks.md."})
 final class CopiesCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofMinutes(2);
     private static final long RATE_MIN_BYTES_PER_SECOND = 1024;
 
-    @Option(names = "--data", paramLabel = "N", description = "Copies of file data. Default: 2.")
-    Integer data;
+    @Option(names = "--data", paramLabel = "FORM",
+            description = "Copies of file data, or parity as K+M: K is 2, 4 or 8, and any M disks may die, up to 3. Default: 2.")
+    String data;
 
     @Option(names = "--metadata", paramLabel = "N", description = "Copies of metadata, at least 2. Default: 3 where there is room.")
     Integer metadata;
@@ -77,8 +80,17 @@ final class CopiesCommand extends Cairn.Subcommand {
 
     /// @param tried the present state, with the outcome of the dry run
     private void announce(ClusterCopies tried) {
-        if (tried.hasDataCopiesAfter()) {
+        var after = tried.getOutlook().getDataForm();
+        if (tried.hasParity() || after.contains("+")) {
+            if (!after.equals(tried.getDataForm())) {
+                print("Data is converted in place from %s to %s.%s", CopiesText.form(tried.getDataForm()), CopiesText.form(after),
+                        tried.hasParity() ? "" : " Parity needs format 5, which Cairn 0.4 cannot open, and which stays for good.");
+            }
+        } else if (tried.hasDataCopiesAfter()) {
             announce("data", tried.getDataCopies(), tried.getDataCopiesAfter());
+        }
+        if (data != null && tried.hasOutlook()) {
+            print("%s", CopiesText.outlook(tried.getOutlook()));
         }
         if (metadata != null) {
             announce("metadata", tried.getOwnDisks() ? tried.getMetadataCopiesWanted() : tried.getMetadataCopies(),
@@ -111,7 +123,8 @@ final class CopiesCommand extends Cairn.Subcommand {
         if (metadataOn != null && !metadataOn.matches("auto|any|[0-9]{1,9}(,[0-9]{1,9})*")) {
             throw usage("--metadata-on is %s: want auto, any, or numbers of devices with commas".formatted(metadataOn));
         }
-        var settings = setting("--data", "data", data) + setting("--metadata", "metadata", metadata)
+        var code = Optional.ofNullable(data).map(form -> parsed(() -> Code.parse(form), why -> "--data is %s: %s".formatted(form, why)));
+        var settings = code.map(form -> "&data=" + form.toString().replace("+", "%2B")).orElse("") + setting("--metadata", "metadata", metadata)
                 + (metadataOn == null ? "" : "&metadata_on=" + metadataOn)
                 + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate(rate));
         var dir = environment().absolute(dirArgument);
@@ -121,6 +134,9 @@ final class CopiesCommand extends Cairn.Subcommand {
         var node = NodeClient.mountedAt(environment(), dir);
         if (!settings.isEmpty()) {
             var tried = tryOrder(node, "do=try-set&force=" + force + settings, dryRun);
+            if (tried.isEmpty() && code.filter(Code::hasParity).isPresent()) {
+                throw new CommandFailure("the node's version lacks parity; run 'cairn restart DIR' on each machine first");
+            }
             tried.filter(_ -> !json).ifPresent(this::announce);
             if (dryRun.stops(this)) {
                 tried.filter(_ -> json).ifPresent(this::json);
@@ -128,7 +144,7 @@ final class CopiesCommand extends Cairn.Subcommand {
             }
         }
         var copies = order(node, settings.isEmpty() ? "do=list" : "do=set&force=" + force + settings);
-        if (data != null && data == 1 && copies.getOwnDisks()) {
+        if (code.equals(Optional.of(Code.replicas(1))) && copies.getOwnDisks()) {
             progress().warn("with one copy, each bad sector or dead disk costs files; "
                     + "the other copies are dropped when a scrub has verified the one that stays");
         }
@@ -136,7 +152,8 @@ final class CopiesCommand extends Cairn.Subcommand {
             json(copies);
             return;
         }
-        print("%-10s %s", "data", kept(copies, copies.getDataCopies(), copies.getDataCopiesWanted()));
+        print("%-10s %s", "data", copies.hasParity() ? CopiesText.form(copies.getDataForm())
+                : kept(copies, copies.getDataCopies(), copies.getDataCopiesWanted()));
         var preferred = copies.getDevicesList().stream().filter(ClusterDevice::getPreferredForMetadata)
                 .map(device -> "device " + device.getNr()).toList();
         print("%-10s %s%s", "metadata", kept(copies, copies.getMetadataCopies(), copies.getMetadataCopiesWanted()),

@@ -19,7 +19,8 @@ final class CopiesText {
                 + copies.getImprovement());
         if (copies.getOwnDisks()) {
             long machines = copies.getDevicesList().stream().map(ClusterDevice::getNode).distinct().count();
-            line.accept("copies", "%d of data, %d of metadata, on %s of %s".formatted(copies.getDataCopies(), copies.getMetadataCopies(),
+            line.accept("copies", "%s of data, %d of metadata, on %s of %s".formatted(
+                    copies.hasParity() ? copies.getDataForm() + " fragments" : copies.getDataCopies(), copies.getMetadataCopies(),
                     count(copies.getDevicesCount(), "device"), count(machines, "machine")));
         }
         var removing = copies.getDevicesList().stream()
@@ -27,9 +28,35 @@ final class CopiesText {
         if (!removing.isEmpty()) {
             line.accept("removing", "%s; %s".formatted(devices(removing), howToCancel(removing)));
         }
+        if (copies.hasConversion()) {
+            line.accept("converting", conversion(copies));
+        }
         if (copies.hasRepair()) {
             line.accept("repair", repair(copies.getRepair()));
         }
+    }
+
+    /// @param form as `--data` takes it
+    static String form(String form) {
+        return form + (form.contains("+") ? " fragments" : form.equals("1") ? " copy" : " copies");
+    }
+
+    private static String conversion(ClusterCopies copies) {
+        var conversion = copies.getConversion();
+        long total = conversion.getBytesDone() + conversion.getBytesLeft();
+        var state = switch (conversion.getWaitsFor()) {
+            case "devices" -> "; it waits until the missing devices are back or replaced";
+            case "room" -> "; it waits for room: delete files, or add a device with 'cairn device add PATH DIR'";
+            default -> copies.hasRepair() || copies.getUnverifiedDevicesCount() == 0 ? "" : "; a scrub verifies this round";
+        };
+        return "to %s: %s of %s done (%d%%)%s".formatted(form(copies.getDataForm()), Bytes.human(conversion.getBytesDone()),
+                Bytes.human(total), 100 * conversion.getBytesDone() / Math.max(1, total), state);
+    }
+
+    /// What the volume will be after an order.
+    static String outlook(ClusterCopies.Outlook outlook) {
+        return "With %s the volume holds about %s of data (now %s), and survives %s.".formatted(form(outlook.getDataForm()),
+                Bytes.human(outlook.getDataBytes()), Bytes.human(outlook.getDataBytesBefore()), outlook.getSurvives());
     }
 
     /// The commands that give a pair more copies.

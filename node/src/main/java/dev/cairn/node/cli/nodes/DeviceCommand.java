@@ -257,9 +257,12 @@ final class DeviceCommand extends Cairn.Group {
                             device.getNode().isEmpty() ? "this machine" : device.getNode(),
                             device.getDisk().getSerial().isEmpty() ? "" : ", serial " + device.getDisk().getSerial(),
                             device.getWhyOut().isEmpty() ? "works" : "is out", Bytes.human(device.getUsedBytes()))));
-            say("Without %s, %s; data has %d %s.".formatted(CopiesText.devices(numbers), tried.getShortfallBytes() == 0 ? "the rest fits"
+            say("Without %s, %s; data has %s.".formatted(CopiesText.devices(numbers), tried.getShortfallBytes() == 0 ? "the rest fits"
                     : Bytes.human(tried.getShortfallBytes()) + " of copies find no room, and the others take the free space",
-                    tried.getDataCopiesAfter(), tried.getDataCopiesAfter() == 1 ? "copy" : "copies"));
+                    CopiesText.form(tried.hasParity() ? tried.getDataForm() : Integer.toString(tried.getDataCopiesAfter()))));
+            if (tried.hasParity()) {
+                say("The volume then survives %s.".formatted(tried.getOutlook().getSurvives()));
+            }
             // A server of version 0.4 does not count what is given up.
             long lostBytes = (tried.getGivenUpBytes() > 0 ? tried.getGivenUpBytes() : tried.getUnreachableBytes())
                     + tried.getUnreadableBytes();

@@ -54,8 +54,8 @@ final class MkfsCommand extends Cairn.Subcommand {
     @Option(names = "--compliance", description = "Not even root can end or shorten a retention: see 'cairn retain --help'.")
     boolean compliance;
 
-    @Option(names = "--format", paramLabel = "NR", description = "2 makes a volume that Cairn 0.1 can use too, 3 one for Cairn 0.2. Default: the newest format.")
-    int format = Formats.NEWEST;
+    @Option(names = "--format", paramLabel = "NR", description = "2 makes a volume that Cairn 0.1 can use too, 3 one for Cairn 0.2. Default: 4.")
+    int format = Formats.DEFAULT;
 
     @Option(names = "--metadata-copies", paramLabel = "1|2",
             description = "With 2, the second half of META is a copy of the first. Default: 2 if META has at least 512M.")
@@ -75,7 +75,7 @@ final class MkfsCommand extends Cairn.Subcommand {
 
     @Override
     public void run() throws IOException {
-        if (format < Formats.V2 || format > Formats.NEWEST) throw usage("--format: this Cairn makes formats 2 to " + Formats.NEWEST);
+        if (format < Formats.V2 || format > Formats.DEFAULT) throw usage("--format: this Cairn makes formats 2 to " + Formats.DEFAULT);
         if (metadataCopies != null && metadataCopies != 1 && metadataCopies != 2) throw usage("--metadata-copies: give 1 or 2");
         if (metadataCopies != null && metadataCopies == 2 && format < Formats.V4) throw usage("--metadata-copies: a second copy needs format 4");
         var quorum = parsed(() -> slots.stream().map(slot -> AddressChoice.slot(slot, progress()::warn)).toList(), why -> "-Q: " + why);

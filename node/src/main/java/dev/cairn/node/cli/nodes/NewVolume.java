@@ -71,7 +71,7 @@ record NewVolume(Environment environment, StateDirectory state) {
         sparse(data, dataBytes);
         try {
             VolumeFormat.format(new FormatRequest(meta, data, OptionalLong.empty(), OptionalLong.empty(),
-                    List.of(slot), 0, 0, 0, true, true, true, compliance, Formats.NEWEST, METADATA_COPIES));
+                    List.of(slot), 0, 0, 0, true, true, true, compliance, Formats.DEFAULT, METADATA_COPIES));
         } catch (IOException e) {
             Files.deleteIfExists(meta);
             Files.deleteIfExists(data);

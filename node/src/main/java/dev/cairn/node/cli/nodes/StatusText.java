@@ -84,9 +84,9 @@ final class StatusText {
         cluster.getNodesList().stream().filter(node -> !node.getVersion().isEmpty() && !node.getVersion().equals(status.getVersion()))
                 .forEach(node -> add("version", node.getVersion() + " on " + node.getNode()));
         if (status.hasFormat()) {
-            add("format", status.getFormat() + (status.getFormat() >= Formats.NEWEST ? ""
+            add("format", status.getFormat() + (status.getFormat() >= Formats.DEFAULT ? ""
                     : "; when every node runs Cairn %s, 'cairn upgrade DIR' raises it to %d"
-                            .formatted(Formats.programVersion(), Formats.NEWEST)));
+                            .formatted(Formats.programVersion(), Formats.DEFAULT)));
         }
         add("server", "%s, %s, %s".formatted(status.hasSlot() ? "slot " + status.getSlot() : "no slot here",
                 status.hasTerm() ? "term " + status.getTerm() : "no term yet", status.getServer()));

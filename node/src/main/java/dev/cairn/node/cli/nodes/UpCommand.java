@@ -1,7 +1,10 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.DiskIdentity;
 import dev.cairn.block.DiskSearch;
+import dev.cairn.chunks.Code;
+import dev.cairn.chunks.Spread;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
@@ -18,6 +21,7 @@ import dev.cairn.node.member.JoinToken;
 import dev.cairn.node.member.MemberFile;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.systemd.BootUnit;
+import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.OrderReply;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
@@ -52,6 +56,10 @@ final class UpCommand extends StateCommand {
     @Option(names = "--device", paramLabel = "PATH",
             description = "A blank disk or file for the volume; may be repeated. Default: one sparse file under STATE.")
     List<Path> devices = List.of();
+
+    @Option(names = "--data", paramLabel = "FORM",
+            description = "With --device, for a new volume: a number of copies, or parity such as 4+2. See 'cairn copies --help'. Default: 2.")
+    String dataForm;
 
     @Option(names = "--witness", description = "With --join: take a quorum slot, and keep no copies.")
     boolean witness;
@@ -118,6 +126,7 @@ final class UpCommand extends StateCommand {
         if (dir.startsWith(state.dir()) || state.dir().startsWith(dir))
             throw usage("DIR and STATE lie within each other (" + dir + " and " + state.dir() + ")");
         var cluster = cluster(state);
+        if (dataForm != null) checkDataForm(state);
         if (atBoot && notAtBoot) throw usage("--at-boot and --no-at-boot exclude each other");
         if (rescue && (atBoot || notAtBoot)) throw usage("--rescue goes with neither --at-boot nor --no-at-boot");
         if (rescue && (dryRun.wanted || !givenUp.isEmpty())) throw usage("--rescue changes nothing, and takes neither --dry-run nor --give-up");
@@ -137,6 +146,30 @@ final class UpCommand extends StateCommand {
         report(state, dir);
         boot.hint().ifPresent(hint -> print("at boot    %s", hint));
         if (listen != null) reportCluster(state, dir);
+    }
+
+    /// For a new volume.
+    CopyPolicy policy() {
+        return dataForm == null ? CopyPolicy.getDefaultInstance()
+                : parsed(() -> Code.parse(dataForm), why -> "--data is %s: %s".formatted(dataForm, why)).applyTo(CopyPolicy.newBuilder()).build();
+    }
+
+    /// The command that has made a volume may be repeated.
+    private void checkDataForm(StateDirectory state) {
+        var code = Spread.code(policy());
+        var later = "'cairn copies --data %s DIR'".formatted(dataForm);
+        if (token != null || listen == null || (state.exists() && !new MemberFile(state).exists()))
+            throw usage("--data is for the command that makes a volume with --device or --listen; convert another one with " + later);
+        if (code.m() >= Spread.COPIES_MAX) throw usage("--data is %s: data can have 1 to %d copies".formatted(dataForm, Spread.COPIES_MAX));
+        if (state.exists()) {
+            progress().warn(advice().complete("the volume exists, so --data changes nothing; %s would convert it".formatted(later)));
+            return;
+        }
+        long disks = devices.stream().map(environment()::absolute)
+                .map(path -> DiskIdentity.sharedDrive(path).isEmpty() ? path.toString() : DiskIdentity.sharedDrive(path)).distinct().count();
+        code.whyNotOn((int) Math.max(1, disks)).ifPresent(why -> {
+            throw usage("--data: %s; choose one of those, or run %s when further machines have joined".formatted(why, later));
+        });
     }
 
     /// For `device add` on a volume with two devices, whose node has to start again.

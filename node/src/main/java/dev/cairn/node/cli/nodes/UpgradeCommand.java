@@ -58,14 +58,14 @@ final class UpgradeCommand extends StateCommand.Printing {
     }
 
     private void announce(String fsid, int format) {
-        if (!json && format < Formats.NEWEST) {
+        if (!json && format < Formats.DEFAULT) {
             progress().now("");
             progress().announce(plan(fsid, format));
         }
     }
 
     static String plan(String fsid, int format) {
-        return "about to raise volume %s from format %d to %d, which cannot be undone".formatted(fsid, format, Formats.NEWEST);
+        return "about to raise volume %s from format %d to %d, which cannot be undone".formatted(fsid, format, Formats.DEFAULT);
     }
 
     private FormatRaised running(NodeClient node) throws IOException {

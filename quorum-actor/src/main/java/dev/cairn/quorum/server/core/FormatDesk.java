@@ -2,6 +2,7 @@ package dev.cairn.quorum.server.core;
 
 import dev.cairn.block.Formats;
 import dev.cairn.proto.FormatRaised;
+import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.ServerEvent;
@@ -77,6 +78,11 @@ public final class FormatDesk {
                 .setFormatBefore(before).setMetadataTwice(MirrorDesk.hasSecondCopy(state))));
     }
 
+    /// An older mount would take fragments for replicas.
+    Optional<String> obstacleTo(ManageCopies order) {
+        return order.getPolicy().getDataK() != 0 && state.format() < Formats.V5 ? obstacle(Formats.V5) : Optional.empty();
+    }
+
     private Optional<String> obstacle(int format) {
         if (format > Formats.NEWEST) {
             return Optional.of("the server knows formats up to %d; install the new Cairn on all quorum slots first"
@@ -93,7 +99,8 @@ public final class FormatDesk {
                         .formatted(mount.nodeId, program.version, format));
             }
         }
-        long lacking = format >= Formats.V4 && state.journalBlocks().isEmpty() ? JournalSpace.blocksLacking(state) : 0;
+        long lacking = format >= Formats.V4 && state.format() < Formats.V4 && state.journalBlocks().isEmpty()
+                ? JournalSpace.blocksLacking(state) : 0;
         return lacking > 0 ? Optional.of(noRoomForJournal(lacking)) : Optional.empty();
     }
 

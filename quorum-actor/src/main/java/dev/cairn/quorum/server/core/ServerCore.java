@@ -216,7 +216,8 @@ public final class ServerCore {
                 draft.reply(request, ServerReply.newBuilder().setGatesWanted(chunks.devices.heard(draft, request.getDevicesHeard())));
                 mounts.endFenced(draft);
             }
-            case MANAGE_COPIES -> chunks.operators.manage(draft, request, request.getManageCopies());
+            case MANAGE_COPIES -> formats.obstacleTo(request.getManageCopies()).ifPresentOrElse(why -> draft.invalid(request, why),
+                    () -> chunks.operators.manage(draft, request, request.getManageCopies()));
             case REGISTER_MOUNT -> admit(request, request.getRegisterMount(), nowNanos);
             case FAREWELL -> farewell(request, nowNanos);
 

@@ -7,6 +7,7 @@ import dev.cairn.allocator.Stripes;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.Copy;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.state.ServerState;
 import java.util.List;
@@ -61,7 +62,7 @@ public final class DataChoice {
         return preferWritable(rid, Role.DATA, pools.chooseData(HolderId.mount(rid), count, extentsMax, zoneBlocks), extentsMax);
     }
 
-    /// Replaces a choice of which some blocks have no replica that is in, because a write to those waits for a disk. The choice stays
+    /// Replaces a choice of which some blocks have too few copies that are in, because a write to those waits for a disk. The choice stays
     /// when too few other blocks are free: a full volume would be the wrong answer.
     public List<Extent> preferWritable(long rid, Role space, List<Extent> chosen, int extentsMax) {
         var map = state.chunks();
@@ -86,7 +87,8 @@ public final class DataChoice {
     private Predicate<Chunk> writable(long rid) {
         var in = devices(device -> !device.getOut());
         var usable = in.isEmpty() ? devices(device -> device.getNodeId().equals(state.mounts().get(rid).nodeId)) : in;
-        return chunk -> usable.isEmpty() || isOnAny(chunk, usable);
+        return chunk -> usable.isEmpty()
+                || Copy.areDecodable(chunk.copies().stream().filter(copy -> usable.contains(copy.device())).toList());
     }
 
     private List<Extent> striped(long rid, Predicate<Chunk> wanted, long count, int extentsMax) {

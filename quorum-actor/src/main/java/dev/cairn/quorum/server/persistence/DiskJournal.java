@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server.persistence;
 
+import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.quorum.journal.JournalException;
@@ -96,7 +97,7 @@ final class DiskJournal implements TermJournal {
         waiter = Thread.currentThread();
         while (true) {
             replicas.catchUp(state, barrier::isBehind);
-            if (barrier.isPassed(replicas.durableEventNrs())) {
+            if (barrier.isPassed(replicas.durableEventNrs(), Spread.replicasMin(state.chunks().policy()))) {
                 return;
             }
             if (lease.held()) {

@@ -7,6 +7,7 @@ import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Placement;
 import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
@@ -27,7 +28,12 @@ public final class FirstState {
 
     /// A new volume. Its chunks get all their copies now, while they are free and nothing has to be copied.
     public static ServerState onDisks(VolumeGeometry geometry, List<VolumeDevice> disks) {
-        var state = onOneDisk(geometry, disks.getFirst());
+        return onDisks(geometry, disks, CopyPolicy.getDefaultInstance());
+    }
+
+    /// @param policy parity needs a geometry of format 5, and enough disks
+    public static ServerState onDisks(VolumeGeometry geometry, List<VolumeDevice> disks, CopyPolicy policy) {
+        var state = onOneDisk(geometry, disks.getFirst(), policy);
         if (disks.size() == 1) {
             return state;
         }
@@ -48,14 +54,14 @@ public final class FirstState {
     }
 
     /// The two spaces lie one behind the other.
-    private static ServerState onOneDisk(VolumeGeometry geometry, VolumeDevice disk) {
+    private static ServerState onOneDisk(VolumeGeometry geometry, VolumeDevice disk, CopyPolicy policy) {
         var state = new ServerState();
         RecordedState.apply(state, ServerEvent.newBuilder().setVolumeInitialized(
                 ServerEvent.VolumeInitialized.newBuilder().setGeometry(geometry)));
         var behindMetadata = new Copy(Role.DATA, ChunkMap.METADATA_DEVICE, geometry.getMetadataBlocks() * Role.METADATA.blockBytes());
         var data = new Chunk(Role.DATA, new Extent(0, geometry.getDataBlocks()), List.of(behindMetadata), List.of());
         return own(state, ChunkMapDelta.newBuilder().addDevices(out(state, disk, ChunkMap.METADATA_DEVICE)).addChunks(data.toMessage())
-                .addRemovedDevices(ChunkMap.DATA_DEVICE));
+                .addRemovedDevices(ChunkMap.DATA_DEVICE).setPolicy(policy));
     }
 
     /// A stopped volume whose pair becomes two owned devices. No block moves, and those of the journal become free.

@@ -12,11 +12,10 @@ import org.jspecify.annotations.NullMarked;
 
 /// Decides how far the replicas of the journal must have come before the server answers a batch. No clock, no I/O.
 ///
-/// **No block that a state refers to is reused before two replicas have a later state.** Otherwise a recovery would find a deleted
+/// **No block that a state refers to is reused before enough replicas have a later state.** Otherwise a recovery would find a deleted
 /// file again, with another file's bytes in it. All other events reach the replicas in rounds, which bound the age of a recovered state.
 @NullMarked
 final class JournalBarrier {
-    static final int REPLICAS_MIN = 2;
     private static final Duration ROUND = Duration.ofSeconds(2);
 
     /// By rid, the mount's last change of files, while no replica has it.
@@ -126,11 +125,12 @@ final class JournalBarrier {
         return !recoveryWarns && unstoredEventNrs.containsKey(rid);
     }
 
-    /// With fewer than two replicas the server waits for those that it has, because the slots have every batch.
+    /// With too few replicas the server waits for those that it has, because the slots have every batch.
     ///
     /// @param durableEventNrs one for each replica
-    boolean isPassed(List<Long> durableEventNrs) {
+    /// @param replicasMin two, or with parity one more than the disks that may be lost
+    boolean isPassed(List<Long> durableEventNrs, int replicasMin) {
         long passed = durableEventNrs.stream().filter(eventNr -> !isBehind(eventNr)).count();
-        return passed == durableEventNrs.size() || (!awaitsAll && passed >= REPLICAS_MIN);
+        return passed == durableEventNrs.size() || (!awaitsAll && passed >= replicasMin);
     }
 }

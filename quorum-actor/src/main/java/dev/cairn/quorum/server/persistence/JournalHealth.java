@@ -5,6 +5,7 @@ import dev.cairn.block.FencedException;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Spread;
 import dev.cairn.proto.VolumeDevice;
 import java.time.Duration;
 import java.util.List;
@@ -74,7 +75,8 @@ final class JournalHealth {
         written.forEach(device -> failures.remove(device.getNr()));
         written.forEach(device -> presumed.remove(device.getNr()));
         var possible = map.devices().stream().filter(device -> !device.getOut() && device.getJournalBytes() > 0).toList();
-        if (!lacksAllDisks && JournalPlacement.DOMAINS.stream().allMatch(domain -> domains(written, domain) >= domains(possible, domain))) {
+        if (!lacksAllDisks && JournalPlacement.DOMAINS.stream()
+                .allMatch(domain -> domains(map, written, domain) >= domains(map, possible, domain))) {
             soundNanos = nowNanos;
         }
         if (nowNanos - soundNanos < TROUBLE_AFTER.toNanos()) {
@@ -86,7 +88,7 @@ final class JournalHealth {
     }
 
     /// Counts no further than the barrier needs.
-    private static long domains(List<VolumeDevice> devices, Function<VolumeDevice, Object> domain) {
-        return devices.stream().map(domain).distinct().limit(JournalBarrier.REPLICAS_MIN).count();
+    private static long domains(ChunkMap map, List<VolumeDevice> devices, Function<VolumeDevice, Object> domain) {
+        return devices.stream().map(domain).distinct().limit(Spread.replicasMin(map.policy())).count();
     }
 }

@@ -10,7 +10,7 @@ import java.util.function.Function;
 import java.util.function.Predicate;
 import org.jspecify.annotations.NullMarked;
 
-/// Chooses the disks for the replicas of the journal: one of each machine, and a second one of an only machine. No clock, no I/O.
+/// Chooses the disks for the replicas of the journal: one of each machine, and more where machines are too few. No clock, no I/O.
 @NullMarked
 final class JournalPlacement {
     /// The failure domains, the widest first.
@@ -34,7 +34,7 @@ final class JournalPlacement {
                         .thenComparingLong(device -> -device.getJournalBytes())).toList();
         var chosen = new ArrayList<VolumeDevice>();
         addApart(chosen, candidates, VolumeDevice::getNodeId, REPLICAS_MAX);
-        DOMAINS.forEach(domain -> addApart(chosen, candidates, domain, JournalBarrier.REPLICAS_MIN));
+        DOMAINS.forEach(domain -> addApart(chosen, candidates, domain, Spread.replicasMin(map.policy())));
         return chosen;
     }
 

@@ -2,6 +2,7 @@ package dev.cairn.quorum.server.persistence;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.journal.JournalArea;
@@ -98,7 +99,7 @@ final class JournalReplicas {
     /// @param nowNanos decides which failed disks get another try
     void place(ChunkMap map, long nowNanos) {
         var likely = choose(map, nowNanos, false);
-        var chosen = likely.size() >= JournalBarrier.REPLICAS_MIN ? likely : choose(map, nowNanos, true);
+        var chosen = likely.size() >= Spread.replicasMin(map.policy()) ? likely : choose(map, nowNanos, true);
         var kept = chosen.stream().filter(this::hasReplica).map(VolumeDevice::getNr).toList();
         open.values().stream().filter(replica -> !kept.contains(replica.device.getNr())).forEach(JournalReplica::close);
         open.keySet().retainAll(kept);

@@ -7,6 +7,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Losses;
 import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyBlocks;
@@ -48,16 +49,18 @@ final class CopyDesk {
     /// Jobs yield for so long after a commit, or a transfer of file data.
     private static final Duration BUSY_FOR = Duration.ofSeconds(6);
 
-    /// @param opening   of the target's device. The next one may be that of an old image, which lacks what the job has copied
+    /// @param openings  of each target's device. The next one may be that of an old image, which lacks what the job has copied
     /// @param unspoiled the job's blocks that nobody has reported since it was given out
-    private record Job(CopyJob message, Copy copy, long opening, ExtentSet unspoiled) {}
+    private record Job(CopyJob message, Copy copy, Map<Copy, Long> openings, ExtentSet unspoiled) {}
 
     /// The last job for a copy has failed.
     ///
     /// @param nextBlock the next job begins here, so that a bad block does not hold up those behind it
     record Trouble(String why, long retryAtNanos, long nextBlock) {}
 
-    private record Candidate(Copy copy, List<Extent> blocks, long sources, int distance, Phase phase) {}
+    /// @param targets `copy`, and in a conversion the other fragments of its code
+    /// @param sources the fewest whose loss destroys the blocks
+    private record Candidate(Copy copy, List<Copy> targets, List<Extent> blocks, long sources, int distance, Phase phase) {}
 
     final ReadErrors errors;
     private final ServerState state;
@@ -167,6 +170,12 @@ final class CopyDesk {
             }
         }
         clear(draft, cleared);
+        for (var copy : swept) {
+            var remnants = FragmentRules.remnants(maps.map(), copy, state.pools().dataFree());
+            if (!remnants.isEmpty()) {
+                maps.change(draft, ChunkMapDelta.newBuilder().addAllMissed(remnants));
+            }
+        }
     }
 
     /// Those of the copies whose missing blocks no mount and no job writes.
@@ -174,7 +183,7 @@ final class CopyDesk {
         var map = maps.map();
         long settled = maps.settledVersion();
         return copies.stream().filter(copy -> map.missing().containsKey(copy) && map.isIn(copy) && maps.missingSince(copy) <= settled
-                && jobs.values().stream().noneMatch(job -> job.copy.equals(copy)));
+                && jobs.values().stream().noneMatch(job -> job.openings.containsKey(copy)));
     }
 
     private List<ExtentSet> freePools(Role space) {
@@ -190,7 +199,7 @@ final class CopyDesk {
                 free.addAll(pool.within(start, start + count, Math.max(0, MapDesk.EXTENTS_MAX - free.size())));
             }
         });
-        return free;
+        return FragmentRules.withoutSharedSectors(copy, free, maps.map().missing().get(copy));
     }
 
     // ---- jobs
@@ -208,11 +217,20 @@ final class CopyDesk {
         if (phase == Phase.BLOCK_BY_BLOCK && jobs.keySet().stream().anyMatch(works::test)) {
             return Optional.empty();
         }
-        return repairable(queue()).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
-                .filter(copy -> !yields(nowNanos) || !hasJob(copy.device()))
-                .flatMap(copy -> candidate(copy, rid, phase).stream()).limit(CANDIDATES_MAX)
+        return ready(queue(), nowNanos).flatMap(copy -> candidate(copy, rid, phase).stream())
+                .filter(one -> ready(one.targets, nowNanos).count() == one.targets.size()).limit(CANDIDATES_MAX)
                 .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
                         .thenComparingInt(Candidate::distance));
+    }
+
+    private Stream<Copy> ready(List<Copy> copies, long nowNanos) {
+        return repairable(copies).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
+                .filter(copy -> !yields(nowNanos) || !hasJob(copy.device()));
+    }
+
+    private long completeSources(Chunk chunk, Extent blocks) {
+        var map = maps.map();
+        return Losses.fatal(chunk.copies().stream().filter(copy -> map.isIn(copy) && !map.missesAny(copy, blocks)).toList(), copy -> copy);
     }
 
     private boolean yields(long nowNanos) {
@@ -221,7 +239,8 @@ final class CopyDesk {
 
     /// Each job rests by itself, so a few of them would leave programs nothing of one device.
     private boolean hasJob(int deviceNr) {
-        return jobs.entrySet().stream().anyMatch(job -> job.getValue().copy.device() == deviceNr && works.test(job.getKey()));
+        return jobs.entrySet().stream().anyMatch(job -> works.test(job.getKey())
+                && job.getValue().openings.keySet().stream().anyMatch(target -> target.device() == deviceNr));
     }
 
     /// The copies that miss blocks, by the number of sources for their first ones. Equals are mixed, so that jobs go to many devices.
@@ -231,8 +250,7 @@ final class CopyDesk {
             var ranks = new TreeMap<Long, List<Copy>>();
             map.missing().forEach((copy, missing) -> {
                 var first = missing.within(0, Long.MAX_VALUE, 1).getFirst();
-                long sources = map.chunkAt(copy.space(), first.start()).copies().stream()
-                        .filter(other -> map.isIn(other) && !map.missesAny(other, first)).count();
+                long sources = completeSources(map.chunkAt(copy.space(), first.start()), first);
                 ranks.computeIfAbsent(2 * sources + (copy.space() == Role.METADATA ? 0 : 1), _ -> new ArrayList<>()).add(copy);
             });
             ranks.values().forEach(equals -> Collections.shuffle(equals, new Random(map.version())));
@@ -258,18 +276,30 @@ final class CopyDesk {
         var missing = map.missing().get(copy);
         for (var next = missing.within(from, missing.end(), 1); !next.isEmpty(); ) {
             var chunk = map.chunkAt(copy.space(), next.getFirst().start());
-            var sources = chunk.copies().stream().filter(other -> !other.equals(copy) && map.isIn(other)).toList();
-            int distance = distance(copy, sources, state.mounts().get(rid).nodeId);
-            var wanted = missing.within(next.getFirst().start(), chunk.blocks().end(), MapDesk.EXTENTS_MAX);
-            var blocks = chunk.leaving().contains(copy) || sources.isEmpty() ? List.<Extent>of()
-                    : obtainable(rid, sources, distance < 0 ? inShare(rid, copy.space(), wanted) : wanted, phase);
-            if (!blocks.isEmpty()) {
-                long complete = sources.stream().filter(source -> !map.missesAny(source, blocks.getFirst())).count();
-                return Optional.of(new Candidate(copy, blocks, complete, distance, phase));
+            var found = chunk.leaving().contains(copy) ? Optional.<Candidate>empty()
+                    : candidateIn(chunk.part(next.getFirst().start(), chunk.blocks().end()), copy, rid, phase);
+            if (found.isPresent()) {
+                return found;
             }
             next = chunk.blocks().end() < missing.end() ? missing.within(chunk.blocks().end(), missing.end(), 1) : List.of();
         }
         return Optional.empty();
+    }
+
+    private Optional<Candidate> candidateIn(Chunk part, Copy copy, long rid, Phase phase) {
+        var map = maps.map();
+        var sources = part.copies().stream().filter(other -> !other.equals(copy) && map.isIn(other)).toList();
+        int distance = distance(copy, sources, state.mounts().get(rid).nodeId);
+        var missing = map.missing().get(copy).within(part.blocks().start(), part.blocks().end(), MapDesk.EXTENTS_MAX);
+        var targets = List.of(copy);
+        var blocks = obtainable(rid, targets, copy.isFragment() ? FragmentRules.ofCode(copy, sources) : sources, missing, distance, phase);
+        if (blocks.isEmpty() && copy.isFragment() && part.hasOtherCodeThan(copy.k())) {
+            targets = FragmentRules.ofCode(copy, part.staying()).stream().filter(map::isIn).toList();
+            blocks = !Copy.areDecodable(targets) ? List.of()
+                    : obtainable(rid, targets, sources, FragmentRules.blank(map, part, copy, missing).toList(), distance, phase);
+        }
+        return blocks.isEmpty() ? Optional.empty()
+                : Optional.of(new Candidate(copy, targets, blocks, completeSources(part, blocks.getFirst()), distance, phase));
     }
 
     private ExtentSet share(long rid, Role space) {
@@ -283,14 +313,16 @@ final class CopyDesk {
 
     /// Of the missing blocks, as many as make a job: they are not free, and some source has them. A share is left to its mount,
     /// which knows the blocks that it has never written.
-    private List<Extent> obtainable(long rid, List<Copy> sources, List<Extent> missing, Phase phase) {
-        var space = sources.getFirst().space();
-        long blocksLeft = Math.max(1, Math.min(JOB_BYTES_MAX, bytesPerSecond()) / space.blockBytes());
+    private List<Extent> obtainable(long rid, List<Copy> targets, List<Copy> sources, List<Extent> all, int distance, Phase phase) {
+        var target = targets.getFirst();
+        var space = target.space();
+        var missing = distance < 0 ? inShare(rid, space, all) : all;
+        long blocksLeft = Math.max(1, Math.min(JOB_BYTES_MAX, bytesPerSecond()) / target.bytes(targets.size()));
         var blocks = new ArrayList<Extent>();
         var passed = new ArrayList<>(freePools(space));
         state.mounts().keySet().stream().filter(other -> other != rid && works.test(other)).forEach(one -> passed.add(share(one, space)));
         for (int i = 0; i < missing.size() && blocksLeft > 0 && blocks.size() < JOB_EXTENTS_MAX; i++) {
-            var held = errors.readable(sources, missing.get(i), phase);
+            var held = errors.readable(target, sources, missing.get(i), phase);
             for (var pool : passed) {
                 pool.within(missing.get(i).start(), missing.get(i).end(), Integer.MAX_VALUE).forEach(held::exclude);
             }
@@ -301,7 +333,14 @@ final class CopyDesk {
                 }
             }
         }
-        return blocks;
+        if (!target.isFragment() || blocks.isEmpty()) {
+            return blocks;
+        }
+        var neighbours = new ExtentSet(all);
+        var sectors = new ExtentSet();
+        blocks.stream().map(target::roundedOutwards).flatMap(one -> neighbours.within(one.start(), one.end(), Integer.MAX_VALUE).stream())
+                .forEach(one -> errors.readable(target, sources, one, phase).toList().forEach(sectors::include));
+        return sectors.toList();
     }
 
     /// 0 when the mount's node has the target, 1 when it has a source, 2 when the bytes would cross the network twice. In that case it is
@@ -324,10 +363,14 @@ final class CopyDesk {
                 && (best.copy.space() == Role.METADATA || maps.map().policy().getDataCopies() != 1);
         var job = CopyJob.newBuilder().setId((state.term() << 32) | ++jobsGiven).setTarget(ChunkMap.message(best.copy, best.blocks))
                 .setYields(yields(nowNanos) && !lastCopy).setPieceBlocks(best.phase == Phase.BLOCK_BY_BLOCK ? 1 : 0)
-                .addAllInShare(Extent.messages(inShare(rid, best.copy.space(), best.blocks)))
-                .setReadsBack(moves && (device.getVerified() || device.getVerifyVersion() != 0));
-        jobs.put(rid, new Job(job.build(), best.copy, device.getOpening(), new ExtentSet(best.blocks)));
-        long bytes = Extent.blocks(best.blocks) * best.copy.space().blockBytes();
+                .addAllAlso(Copy.messages(best.targets.stream().filter(target -> !target.equals(best.copy)).toList()))
+                .addAllInShare(Extent.messages(FragmentRules.wholeSectors(best.copy, inShare(rid, best.copy.space(), best.blocks))))
+                .setReadsBack(moves && best.targets.stream().map(target -> maps.map().device(target.device()))
+                        .anyMatch(one -> one.getVerified() || one.getVerifyVersion() != 0));
+        var openings = new TreeMap<Copy, Long>();
+        best.targets.forEach(target -> openings.put(target, maps.map().device(target.device()).getOpening()));
+        jobs.put(rid, new Job(job.build(), best.copy, openings, new ExtentSet(best.blocks)));
+        long bytes = best.copy.bytes(Extent.blocks(best.blocks)) * best.targets.size();
         long lateNanos = Math.min(nowNanos - nextJobAtNanos, BURST.toNanos());
         nextJobAtNanos = nowNanos - lateNanos + bytes * Duration.ofSeconds(1).toNanos() / bytesPerSecond();
     }
@@ -338,27 +381,32 @@ final class CopyDesk {
             return;
         }
         jobs.remove(rid);
-        var device = maps.map().device(job.copy.device());
-        if (device == null || device.getOpening() != job.opening) {
-            return;
+        var targets = job.openings.keySet();
+        for (var target : targets) {
+            var device = maps.map().device(target.device());
+            if (device == null || device.getOpening() != job.openings.get(target)) {
+                return;
+            }
         }
+        var failing = targets.stream().filter(target -> ended.hasFailedDevice() && target.device() == ended.getFailedDevice()).findFirst()
+                .orElse(job.copy);
         ended.getUnreadableList().forEach(failed -> unreadable(draft, job, failed, nowNanos));
         var cleared = new ArrayList<Extent>();
         for (var extent : ended.getCopiedList().stream().filter(one -> !Runs.badExtent(one)).map(Extent::of).toList()) {
             cleared.addAll(job.unspoiled.within(extent.start(), extent.end(), Integer.MAX_VALUE));
-            copiedBytes += extent.count() * job.copy.space().blockBytes();
+            copiedBytes += job.copy.bytes(extent.count()) * targets.size();
         }
         if (!cleared.isEmpty()) {
-            clear(draft, List.of(ChunkMap.message(job.copy, cleared)));
+            clear(draft, targets.stream().map(target -> ChunkMap.message(target, cleared)).toList());
         }
         if (ended.getTrouble().isEmpty() || (ended.getUnreadableCount() > 0 && !ended.getTargetFailed())) {
-            troubles.remove(job.copy);
+            targets.forEach(troubles::remove);
         } else {
             long end = Extent.of(job.message.getTarget().getBlocksList().getLast()).end();
-            troubles.put(job.copy, new Trouble(ended.getTrouble(), nowNanos + RETRY_AFTER.toNanos(), end));
+            troubles.put(failing, new Trouble(ended.getTrouble(), nowNanos + RETRY_AFTER.toNanos(), end));
         }
         if (ended.getTargetFailed()) {
-            devices.refusedWrite(draft, job.copy.device(), ended.getTrouble());
+            devices.refusedWrite(draft, failing.device(), ended.getTrouble());
         }
     }
 
@@ -367,8 +415,8 @@ final class CopyDesk {
         var source = Copy.of(failed.getCopy());
         for (var blocks : failed.getBlocksList().stream().filter(one -> !Runs.badExtent(one)).map(Extent::of).toList()) {
             var device = maps.map().device(source.device());
-            if (device != null && job.unspoiled.overlaps(blocks) && errors.add(source, blocks, nowNanos) && ChunkMap.isOwned(device)
-                    && !device.getVerifyAll()) {
+            if (device != null && job.unspoiled.overlaps(blocks) && errors.add(source, blocks, job.message.getPieceBlocks() == 1, nowNanos)
+                    && ChunkMap.isOwned(device) && !device.getVerifyAll()) {
                 maps.change(draft, ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(device, true)));
             }
         }
@@ -383,7 +431,7 @@ final class CopyDesk {
         long settled = maps.settledVersion();
         var change = ChunkMapDelta.newBuilder();
         for (var chunk : map.chunksWithLeavingCopies()) {
-            if (!chunk.staying().isEmpty() && chunk.staying().stream().allMatch(
+            if (Copy.areDecodable(chunk.staying()) && chunk.staying().stream().allMatch(
                     copy -> map.isIn(copy) && !map.missesAny(copy, chunk.blocks()) && maps.unchangedSince(copy) <= settled)
                     && verification.awaitedBy(chunk).isEmpty()) {
                 verification.dropping(draft, chunk);

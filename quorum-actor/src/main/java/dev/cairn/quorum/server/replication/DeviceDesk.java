@@ -197,7 +197,7 @@ public final class DeviceDesk {
                     watch.askedWrites = writes;
                 }
                 wanted.addGatesBuilder().setUuid(now.getUuid()).setNr(now.getNr()).setVersion(Math.max(gateVersion, now.getSinceVersion()))
-                        .setStoreGeneration(stores).setStamp(JournalPoints.stamp(state, now));
+                        .setStoreGeneration(stores).setStamp(JournalPoints.stamp(state, now)).setFormat(state.format());
             });
         }
         return wanted.build();

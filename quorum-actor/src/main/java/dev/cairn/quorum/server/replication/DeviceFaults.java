@@ -80,7 +80,7 @@ final class DeviceFaults {
         var spread = new Spread(map.devices().stream().map(one -> one.getNr() == out.getNr() ? out : one).toList(), map.policy(),
                 unixSeconds);
         // A device whose copies have no other place is better than none.
-        series.faulted = spread.isLost(out) && spread.copies(Role.DATA) == spread.domainsWanted(Role.DATA)
+        series.faulted = spread.isLost(out) && spread.layout(Role.DATA).isComplete()
                 && !map.isNeeded(device.getNr()) && Placement.shortfallBytes(map, state.pools(), spread) == 0;
         return series.faulted ? Optional.of(out) : Optional.empty();
     }

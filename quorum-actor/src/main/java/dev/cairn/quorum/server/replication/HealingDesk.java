@@ -41,7 +41,8 @@ final class HealingDesk {
         found.getBlocksList().stream().filter(extent -> !Runs.badExtent(extent)).map(Extent::of).forEach(blocks::include);
         // A reader with an old manifest may have met a block that has been freed and is half written or discarded. The copy that it
         // has found bad is then the newer one, and may be the only one that an open write has reached.
-        for (var unused : unused(copy.space())) {
+        // But a bad sector of a fragment takes only a write of all its blocks.
+        for (var unused : found.getBadSectors() && copy.isFragment() ? List.<ExtentSet>of() : unused(copy.space())) {
             blocks.toList().forEach(extent -> unused.within(extent.start(), extent.end(), Integer.MAX_VALUE).forEach(blocks::exclude));
         }
         var missed = maps.heldElsewhere(copy, blocks.toList());

@@ -4,12 +4,14 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Placement;
 import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeDevice;
@@ -26,7 +28,6 @@ import java.util.function.LongSupplier;
 /// Carries out what operators ask about devices and copies. It changes the records of devices and the policy, and moves
 /// nothing: [PlacementDesk] does that. All checks come before the first change.
 public final class OperatorDesk {
-    private static final int COPIES_MAX = 8;
     private static final long DEVICE_BYTES_MIN = 1 << 20;
     private static final long DEVICE_BYTES_MAX = 1L << 56;
 
@@ -56,6 +57,7 @@ public final class OperatorDesk {
         this.unixSeconds = unixSeconds;
     }
 
+    /// The caller makes sure that all mounts know format 5 before it passes on an order for parity, which raises the format.
     public void manage(DecisionDraft draft, ServerRequest request, ManageCopies order) {
         try {
             boolean changes = order.getAddCount() > 0 || order.getRemoveCount() > 0 || order.hasPolicy() || order.getReplacedCount() > 0
@@ -101,13 +103,14 @@ public final class OperatorDesk {
         if (order.getReplacedCount() > 0) {
             requireOtherCopies(devices);
         }
-        var policy = order.hasPolicy() ? checked(order.getPolicy()) : map.policy();
+        var policy = order.hasPolicy() ? withFormerCopies(checked(order.getPolicy()), map) : map.policy();
         for (int nr : policy.getMetadataDevicesList()) {
             if (!devices.containsKey(nr) && !map.policy().getMetadataDevicesList().contains(nr)) {
                 throw unknown(nr);
             }
         }
         var spread = new Spread(devices.values(), policy, unixSeconds.getAsLong());
+        requireDisksForParity(order, map, Spread.code(policy), spread);
         long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy()
                 ? shortfallBytes(draft, order, map, devices, policy, spread) : 0;
         var change = ChunkMapDelta.newBuilder();
@@ -117,14 +120,53 @@ public final class OperatorDesk {
             change.setPolicy(policy);
         }
         long givenUpBytes = order.getForce() && order.getRemoveCount() > 0 ? bytesOnlyOnDead(devices) : 0;
+        if (!order.getDryRun() && Spread.code(policy).hasParity() && state.format() < Formats.V5) {
+            draft.emit(ServerEvent.newBuilder().setFormatRaised(ServerEvent.FormatRaised.newBuilder().setFormat(Formats.V5)));
+        }
         if (!order.getDryRun() && (change.hasPolicy() || change.getDevicesCount() > 0)) {
             maps.change(draft, change);
         }
         if (!order.getDryRun() && order.getForce()) {
             copies.giveUpUnreadable(draft, order.getRemoveList());
         }
-        return CopiesReport.newBuilder().setShortfallBytes(shortfallBytes).setDataCopiesAfter(spread.domainsWanted(Role.DATA))
-                .setGivenUpBytes(givenUpBytes).build();
+        return CopiesReport.newBuilder().setShortfallBytes(shortfallBytes).setDataCopiesAfter(spread.layout(Role.DATA).fatalDisks())
+                .setGivenUpBytes(givenUpBytes).setOutlook(outlook(policy, spread)).build();
+    }
+
+    private CopiesReport.Outlook.Builder outlook(CopyPolicy policy, Spread spread) {
+        var data = spread.layout(Role.DATA);
+        var metadata = spread.layout(Role.METADATA);
+        int lacking = data.wanted().copies() - data.now().copies();
+        int disks = Math.min(data.fatalDisks() - lacking, metadata.fatalDisks());
+        return CopiesReport.Outlook.newBuilder().setPolicy(policy).setDataBytes(Placement.dataCapacityBytes(state.pools(), spread))
+                .setDataBytesBefore(state.pools().policy().dataBlocks() * Role.DATA.blockBytes()).setFewestDisks(disks)
+                .setFewestMachines(Math.min(Math.ceilDiv(disks, data.now().perMachine()), metadata.fatalMachines()));
+    }
+
+    /// Chunks keep their protection until they are converted, also those that an earlier conversion has not reached.
+    private static CopyPolicy withFormerCopies(CopyPolicy policy, ChunkMap map) {
+        var before = Spread.code(map.policy());
+        int k = Spread.code(policy).k();
+        int former = map.policy().getFormerDataCopies();
+        if (k != before.k()) {
+            boolean unfinished = map.chunks(Role.DATA).stream().flatMap(chunk -> chunk.copies().stream())
+                    .anyMatch(copy -> copy.k() != k && copy.k() != before.k());
+            former = Math.max(before.m() + 1, unfinished ? former : 0);
+        }
+        return policy.toBuilder().setFormerDataCopies(former).build();
+    }
+
+    private static void requireDisksForParity(ManageCopies order, ChunkMap map, Code code, Spread after) throws Refusal {
+        var why = code.whyNotOn(after.usableDrives());
+        if (why.isPresent() && !code.equals(Spread.code(map.policy()))) {
+            throw new Refusal(why.get() + "; choose one of those, or add disks with 'cairn device add PATH DIR'");
+        }
+        boolean removesWorking = order.getRemoveList().stream().map(map::device)
+                .anyMatch(device -> device != null && !device.getOut() && !device.getRemoving());
+        if (why.isPresent() && removesWorking && (!order.getForce() || after.usableDrives() < code.k())) {
+            throw new Refusal("after this removal, " + why.get()
+                    + "; first add a disk with 'cairn device add PATH DIR', or convert the data with 'cairn copies --data FORM DIR'");
+        }
     }
 
     /// A pair can get a second copy of its metadata, and nothing else.
@@ -211,9 +253,16 @@ public final class OperatorDesk {
 
     private static CopyPolicy checked(CopyPolicy policy) throws Refusal {
         var effective = Spread.effective(policy);
-        if (effective.getDataCopies() < 1 || effective.getDataCopies() > COPIES_MAX
-                || effective.getMetadataCopies() < Spread.METADATA_COPIES_MIN || effective.getMetadataCopies() > COPIES_MAX) {
-            throw new Refusal("data can have 1 to %d copies, and metadata 2 to %d".formatted(COPIES_MAX, COPIES_MAX));
+        if (effective.getDataCopies() < 1 || effective.getDataCopies() > Spread.COPIES_MAX
+                || effective.getMetadataCopies() < Spread.METADATA_COPIES_MIN || effective.getMetadataCopies() > Spread.COPIES_MAX) {
+            throw new Refusal("data can have 1 to %d copies, and metadata 2 to %d".formatted(Spread.COPIES_MAX, Spread.COPIES_MAX));
+        }
+        if (policy.getDataK() != 0 && Code.withParity().noneMatch(Spread.code(policy)::equals)) {
+            throw new Refusal("parity can have 2, 4 or 8 fragments of data, and 1 to %d further ones".formatted(Code.M_MAX));
+        }
+        if (policy.getMetadataCopies() != 0 && policy.getMetadataCopies() < Spread.replicasMin(policy)) {
+            throw new Refusal("with %s the metadata needs %d copies to survive as much as the data; give --metadata 0 for the default"
+                    .formatted(Spread.code(policy), Spread.replicasMin(policy)));
         }
         if (policy.getScrubEveryDays() < 0) {
             throw new Refusal("the number of days between scrubs is negative");
@@ -229,7 +278,7 @@ public final class OperatorDesk {
     private long shortfallBytes(DecisionDraft draft, ManageCopies order, ChunkMap map, Map<Integer, VolumeDevice> devices,
             CopyPolicy policy, Spread spread) throws Refusal {
         var removed = order.getRemoveList().stream().filter(devices::containsKey).map(devices::get).toList();
-        if (!removed.isEmpty() && spread.copies(Role.DATA) == 0) {
+        if (!removed.isEmpty() && spread.usableDrives() == 0) {
             throw new Refusal("no working device would be left; add one first, with 'cairn device add PATH DIR'");
         }
         if (!order.getForce() && removed.stream().anyMatch(VolumeDevice::getOut)) {
@@ -243,7 +292,7 @@ public final class OperatorDesk {
         var after = Spread.effective(policy);
         boolean endsMachine = removed.stream().anyMatch(device -> devices.values().stream()
                 .allMatch(other -> other.getRemoving() || !other.getNodeId().equals(device.getNodeId())));
-        boolean needsRoom = endsMachine || removed.stream().anyMatch(device -> !device.getOut())
+        boolean needsRoom = endsMachine || removed.stream().anyMatch(device -> !device.getOut()) || after.getDataK() != before.getDataK()
                 || after.getDataCopies() > before.getDataCopies() || after.getMetadataCopies() > before.getMetadataCopies();
         if (shortfallBytes > 0 && needsRoom && !order.getForce()) {
             // Mounts may hold the blocks of deleted files. The node repeats the order while the figure in this text falls.

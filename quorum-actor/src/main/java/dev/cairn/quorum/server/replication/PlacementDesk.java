@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.chunks.Placement;
 import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
@@ -34,6 +35,7 @@ public final class PlacementDesk {
     private boolean unfinished;
     private boolean lacksRoom;
     private long rebuildShortfallBytes;
+    private CopiesReport.ConversionWait conversionWait = CopiesReport.ConversionWait.FOR_NOTHING;
 
     public PlacementDesk(ServerState state, MapDesk maps, LongSupplier unixSeconds) {
         this.state = state;
@@ -47,6 +49,10 @@ public final class PlacementDesk {
 
     long rebuildShortfallBytes() {
         return rebuildShortfallBytes;
+    }
+
+    CopiesReport.ConversionWait conversionWait() {
+        return conversionWait;
     }
 
     /// What a plan depends on, apart from the chunks and their blocks.
@@ -95,6 +101,7 @@ public final class PlacementDesk {
         unfinished = step.unfinished();
         lacksRoom = step.lacksRoom();
         rebuildShortfallBytes = step.rebuildShortfallBytes();
+        conversionWait = step.conversionWait();
         plannedFor = step.isEmpty() ? situation : List.of();
         if (!step.isEmpty()) {
             carryOut(draft, step);

@@ -81,7 +81,8 @@ final class ProtectionDesk {
             countedAtCopiedBytes = copies.copiedBytes();
             ticksSinceCount = 0;
         }
-        var report = counted.toBuilder().setLacksRoom(placement.lacksRoom()).setRebuildShortfallBytes(placement.rebuildShortfallBytes());
+        var report = counted.toBuilder().setLacksRoom(placement.lacksRoom()).setRebuildShortfallBytes(placement.rebuildShortfallBytes())
+                .setConversionWait(placement.conversionWait());
         copies.troubles().forEach((copy, trouble) -> report.getDevicesBuilderList().stream()
                 .filter(device -> device.getDevice().getNr() == copy.device()).forEach(device -> device.setTrouble(trouble.why())));
         var unreadable = copies.errors.stuckBy(ReadErrors.Stuck::source);
@@ -104,6 +105,6 @@ final class ProtectionDesk {
     }
 
     private static long bytes(Map<Copy, ExtentSet> blocks, Predicate<Copy> which) {
-        return blocks.keySet().stream().filter(which).mapToLong(copy -> blocks.get(copy).blocks() * copy.space().blockBytes()).sum();
+        return blocks.keySet().stream().filter(which).mapToLong(copy -> copy.bytes(blocks.get(copy).blocks())).sum();
     }
 }

@@ -4,6 +4,7 @@ import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
@@ -12,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /// The places at which copy jobs could not read a source. Each read there may stop a disk for minutes, so repair goes round them and
 /// returns last. Soft state: a new server finds them again.
@@ -51,13 +53,14 @@ final class ReadErrors {
         return sources.isEmpty() ? List.of(Phase.SOUND_COPIES) : List.of(Phase.values());
     }
 
+    /// @param alone the job has read one block or sector at a time
     /// @return whether the error is news
-    boolean add(Copy copy, Extent blocks, long nowNanos) {
+    boolean add(Copy copy, Extent blocks, boolean alone, long nowNanos) {
         var source = sources.computeIfAbsent(copy, _ -> new Source());
         boolean known = source.suspect.contains(blocks);
         source.opening = state.chunks().device(copy.device()).getOpening();
         source.suspect.include(blocks);
-        if (known && blocks.count() == 1) {
+        if (known && (alone || blocks.count() == 1)) {
             if (source.resting.isEmpty()) {
                 source.restNanos = Math.clamp(4 * source.restNanos, REST_MIN.toNanos(), REST_MAX.toNanos());
                 source.retryAtNanos = nowNanos + source.restNanos;
@@ -86,22 +89,22 @@ final class ReadErrors {
         sources.values().stream().filter(one -> nowNanos - one.retryAtNanos >= 0).forEach(one -> one.resting = new ExtentSet());
     }
 
-    /// Those of the blocks that a job of this phase may read from one of the copies.
-    ExtentSet readable(List<Copy> copies, Extent blocks, Phase phase) {
-        return held(copies, blocks, source -> switch (phase) {
+    /// Those of the blocks that a job of this phase can make for the target from the copies.
+    ExtentSet readable(Copy target, List<Copy> copies, Extent blocks, Phase phase) {
+        return held(target, copies, blocks, source -> switch (phase) {
             case SOUND_COPIES -> new ExtentSet(List.of(blocks));
             case AROUND_ERRORS -> source.suspect;
             case BLOCK_BY_BLOCK -> source.resting;
         });
     }
 
-    private ExtentSet held(List<Copy> copies, Extent blocks, Function<Source, ExtentSet> avoided) {
-        var all = new ExtentSet();
-        for (var copy : copies) {
-            for (var held : state.chunks().held(copy, blocks)) {
-                (sources.containsKey(copy) ? avoided.apply(sources.get(copy)).outside(held) : List.of(held)).forEach(all::include);
-            }
-        }
+    private ExtentSet held(Copy target, List<Copy> copies, Extent blocks, Function<Source, ExtentSet> avoided) {
+        Function<Copy, List<Extent>> given = copy -> state.chunks().held(copy, blocks).stream()
+                .flatMap(held -> sources.containsKey(copy) ? avoided.apply(sources.get(copy)).outside(held).stream() : Stream.of(held))
+                .toList();
+        var all = ChunkMap.decodable(copies, given);
+        copies.stream().filter(copy -> copy.isFragment() && copy.hasSameBytesAs(target))
+                .forEach(twin -> given.apply(twin).forEach(all::include));
         return all;
     }
 
@@ -115,10 +118,12 @@ final class ReadErrors {
     private void addStuck(Copy source, Chunk part, List<Stuck> stuck) {
         var map = state.chunks();
         var in = part.copies().stream().filter(map::isIn).toList();
-        for (var blocks : in.contains(source) ? held(in, part.blocks(), one -> one.bad).outside(part.blocks()) : List.<Extent>of()) {
-            part.staying().stream().filter(target -> in.contains(target) && map.missesAny(target, blocks))
-                    .forEach(target -> map.missing().get(target).within(blocks.start(), blocks.end(), Integer.MAX_VALUE)
-                            .forEach(missing -> stuck.add(new Stuck(source, target, missing))));
+        for (var target : part.staying()) {
+            if (in.contains(source) && in.contains(target) && map.missesAny(target, part.blocks())) {
+                held(target, in, part.blocks(), one -> one.bad).outside(part.blocks()).stream()
+                        .flatMap(blocks -> map.missing().get(target).within(blocks.start(), blocks.end(), Integer.MAX_VALUE).stream())
+                        .forEach(missing -> stuck.add(new Stuck(source, target, missing)));
+            }
         }
     }
 

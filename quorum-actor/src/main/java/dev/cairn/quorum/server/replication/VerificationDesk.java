@@ -22,6 +22,9 @@ import java.util.function.LongSupplier;
 /// Has copies held against their checksums: new ones, suspect ones, and those that stay while another one leaves. Only mounts know the
 /// checksums, so the desk names a node in the device's record, and that node's scrubber answers.
 final class VerificationDesk {
+    /// Shorter than the time for which a pass waits for another fragment's device.
+    private static final long SKIPPED_AFTER_SECONDS = 20;
+
     private final ServerState state;
     private final MapDesk maps;
     private final CopyDesk copies;
@@ -94,7 +97,9 @@ final class VerificationDesk {
         var change = ChunkMapDelta.newBuilder();
         for (var device : map.devices()) {
             boolean asked = device.getVerifyVersion() != 0;
-            if (!awaits(device.getNr())) {
+            if ((asked || device.getVerified()) && mayBeSkipped(device)) {
+                change.addDevices(ChunkMap.unverified(device, false));
+            } else if (!awaits(device.getNr())) {
                 if (asked) {
                     change.addDevices(ChunkMap.unverified(device, false));
                 }
@@ -106,6 +111,13 @@ final class VerificationDesk {
         if (change.getDevicesCount() > 0) {
             maps.change(draft, change);
         }
+    }
+
+    /// One device's pass reads all fragments of a chunk, and goes on without a device that stays out.
+    private boolean mayBeSkipped(VolumeDevice device) {
+        var map = maps.map();
+        return map.hasParity() && device.getOut() && unixSeconds.getAsLong() - device.getOutSinceUnixSeconds() >= SKIPPED_AFTER_SECONDS
+                && map.devices().stream().anyMatch(other -> other.getNr() != device.getNr() && other.getVerifyVersion() != 0);
     }
 
     /// The device's own node if that can, or else the one that has begun.

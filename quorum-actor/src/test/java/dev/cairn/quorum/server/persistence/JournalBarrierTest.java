@@ -27,22 +27,23 @@ class JournalBarrierTest {
             "chunk_map_changed { chunks {} }"})
     void whateverLetsBlocksBeReusedWaitsForTwoReplicas(String event) throws TextFormat.ParseException {
         add(event);
-        assertThat(barrier.isPassed(List.of(1L, 0L, 0L))).isFalse();
-        assertThat(barrier.isPassed(List.of(1L, 0L, 1L))).isTrue();
+        assertThat(barrier.isPassed(List.of(1L, 0L, 0L), 2)).isFalse();
+        assertThat(barrier.isPassed(List.of(1L, 0L, 1L), 2)).isTrue();
+        assertThat(barrier.isPassed(List.of(1L, 0L, 1L), 3)).as("with two parity fragments").isFalse();
     }
 
     @Test
     void onlyTheFirstChangeOfATermWaitsForTheDisks() throws TextFormat.ParseException {
         add("log_recorded { run {} }", "log_recorded { run {} }");
-        assertThat(barrier.isPassed(List.of(0L, 0L))).isFalse();
-        assertThat(barrier.isPassed(List.of(1L, 1L))).isTrue();
+        assertThat(barrier.isPassed(List.of(0L, 0L), 2)).isFalse();
+        assertThat(barrier.isPassed(List.of(1L, 1L), 2)).isTrue();
     }
 
     @ParameterizedTest
     @CsvSource({"log_recorded {}, true", "log_recorded { ends_quarantine: true }, false", "mount_gone {}, false"})
     void blocksInQuarantineWaitForTheDisksOnlyWhenItOrTheirMountEnds(String next, boolean passes) throws TextFormat.ParseException {
         add("log_recorded { data_freed {} quarantines: true }", next);
-        assertThat(barrier.isPassed(List.of(0L, 0L))).isEqualTo(passes);
-        assertThat(barrier.isPassed(List.of(1L, 1L))).isTrue();
+        assertThat(barrier.isPassed(List.of(0L, 0L), 2)).isEqualTo(passes);
+        assertThat(barrier.isPassed(List.of(1L, 1L), 2)).isTrue();
     }
 }

@@ -173,15 +173,19 @@ public final class PlacedVolume {
         return job.isPresent();
     }
 
+    void runJobs() {
+        for (boolean more = true; more; ) {
+            more = runJob();
+        }
+    }
+
     /// Runs until nothing has changed for some ticks.
     public void settle() {
         for (int round = 0, quiet = 0; quiet < 5 + 2 * map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK; round++) {
             assertThat(round).as("rounds until the map is at rest").isLessThan(500);
             long version = map.version();
             tick();
-            for (boolean more = true; more; ) {
-                more = runJob();
-            }
+            runJobs();
             quiet = map.version() == version ? quiet + 1 : 0;
         }
         verify();
@@ -196,10 +200,10 @@ public final class PlacedVolume {
                     var device = map.device(copy.device());
                     long offset = copy.byteOffset(chunk.blocks().start());
                     long endByte = device.getEndByte() + (device.getJournalReady() ? 0 : device.getJournalBytes());
-                    if (offset < device.getFirstByte() || offset + chunk.bytes() > endByte) {
+                    if (offset < device.getFirstByte() || offset + copy.bytes(chunk.blocks().count()) > endByte) {
                         throw new AssertionError(chunk + " lies outside of " + device);
                     }
-                    taken.computeIfAbsent(copy.device(), _ -> new ExtentSet()).add(offset, chunk.bytes());
+                    taken.computeIfAbsent(copy.device(), _ -> new ExtentSet()).add(offset, copy.bytes(chunk.blocks().count()));
                 }
                 if (!map.heldByAny(chunk.copies(), chunk.blocks()).contains(chunk.blocks())) {
                     throw new AssertionError("no copy has some blocks of " + chunk);

@@ -1,0 +1,87 @@
+package dev.cairn.quorum.server.replication;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.proto.CopyBlocks;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.NullMarked;
+
+/// What repair has to heed for fragments. For a replica none of these rules changes anything.
+///
+/// * A bad sector refuses a partial write, so the missing blocks of one sector are repaired together.
+/// * Replicas may differ behind a file's end, so all fragments of a block are made from one read of another code.
+@NullMarked
+final class FragmentRules {
+    private FragmentRules() {}
+
+    /// The parts of the extents that fill whole sectors.
+    static List<Extent> wholeSectors(Copy copy, List<Extent> extents) {
+        var whole = new ArrayList<Extent>();
+        for (var blocks : extents) {
+            long start = Math.ceilDiv(blocks.start(), copy.k()) * copy.k();
+            long end = blocks.end() / copy.k() * copy.k();
+            if (start < end) {
+                whole.add(new Extent(start, end - start));
+            }
+        }
+        return whole;
+    }
+
+    /// Those of the free blocks in whose sectors the copy misses no other block.
+    static List<Extent> withoutSharedSectors(Copy copy, List<Extent> free, ExtentSet missing) {
+        if (!copy.isFragment()) {
+            return free;
+        }
+        var all = new ExtentSet(free);
+        var alone = new ExtentSet(free);
+        free.stream().flatMap(blocks -> all.outside(copy.roundedOutwards(blocks)).stream()).filter(missing::overlaps)
+                .forEach(neighbours -> alone.exclude(copy.roundedOutwards(neighbours)));
+        return alone.toList();
+    }
+
+    /// The copies that have the same code as this one.
+    static List<Copy> ofCode(Copy copy, List<Copy> copies) {
+        return copies.stream().filter(other -> other.k() == copy.k()).toList();
+    }
+
+    /// Those of the blocks that every copy of the fragment's code misses.
+    static ExtentSet blank(ChunkMap map, Chunk chunk, Copy fragment, List<Extent> blocks) {
+        var blank = new ExtentSet(blocks);
+        ofCode(fragment, chunk.copies()).forEach(copy -> map.held(copy, chunk.blocks()).forEach(blank::exclude));
+        return blank;
+    }
+
+    /// The **remnants** beside a fragment that misses blocks: too few of its code hold them, and another code has them. The remnants
+    /// have to become missing, so that one job can make all fragments anew.
+    static List<CopyBlocks> remnants(ChunkMap map, Copy fragment, ExtentSet free) {
+        var missing = map.missing().get(fragment);
+        if (missing == null || !fragment.isFragment()) {
+            return List.of();
+        }
+        var remnants = new ArrayList<CopyBlocks>();
+        long first = missing.within(0, missing.end(), 1).getFirst().start();
+        for (var part : map.chunks(fragment.space(), new Extent(first, missing.end() - first))) {
+            if (part.hasOtherCodeThan(fragment.k()) && part.staying().contains(fragment)) {
+                addRemnants(map, part, ofCode(fragment, part.copies()), free, remnants);
+            }
+        }
+        return remnants;
+    }
+
+    private static void addRemnants(ChunkMap map, Chunk part, List<Copy> own, ExtentSet free, List<CopyBlocks> remnants) {
+        var blocks = map.heldByAny(part.copies().stream().filter(copy -> !own.contains(copy) && map.isIn(copy)).toList(), part.blocks());
+        map.heldByAny(own.stream().filter(copy -> map.isIn(copy) || !part.leaving().contains(copy)).toList(), part.blocks()).toList()
+                .forEach(blocks::exclude);
+        for (var copy : own) {
+            var held = blocks.toList().stream().flatMap(extent -> map.held(copy, extent).stream())
+                    .flatMap(extent -> free.outside(extent).stream()).toList();
+            if (!held.isEmpty()) {
+                remnants.add(ChunkMap.message(copy, held));
+            }
+        }
+    }
+}
