@@ -1,6 +1,8 @@
 package dev.cairn.chunks;
 
+import dev.cairn.block.Extent;
 import dev.cairn.proto.CopyPolicy;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
@@ -37,6 +39,19 @@ public record Code(int k, int m) {
     /// All allowed forms of parity.
     public static Stream<Code> withParity() {
         return PARITY_KS.stream().flatMap(k -> IntStream.rangeClosed(1, M_MAX).mapToObj(m -> new Code(k, m)));
+    }
+
+    /// The parts of the extents whose fragments fill whole sectors.
+    public static List<Extent> wholeSectors(int k, List<Extent> extents) {
+        var whole = new ArrayList<Extent>();
+        for (var blocks : extents) {
+            long start = Math.ceilDiv(blocks.start(), k) * k;
+            long end = blocks.end() / k * k;
+            if (start < end) {
+                whole.add(new Extent(start, end - start));
+            }
+        }
+        return whole;
     }
 
     /// Why so many working disks cannot carry this code. Replicas make do with any number.

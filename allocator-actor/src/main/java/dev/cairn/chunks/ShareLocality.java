@@ -53,6 +53,7 @@ public final class ShareLocality {
         var wanted = local.isEmpty() ? map.devices().stream().filter(device -> !device.getOut()).map(VolumeDevice::getNr).toList() : local;
         return wanted.isEmpty() || scarce || !map.hasOwnedDevices() ? List.of()
                 : share.someFreeData().stream().flatMap(free -> map.chunks(Role.DATA, free).stream())
-                        .filter(part -> wanted.stream().noneMatch(part::isOn)).map(Chunk::blocks).toList();
+                        .filter(part -> wanted.stream().noneMatch(part::isOn)
+                                || !Copy.areDecodable(part.copies().stream().filter(map::isIn).toList())).map(Chunk::blocks).toList();
     }
 }

@@ -124,7 +124,8 @@ final class CopiesCommand extends Cairn.Subcommand {
             throw usage("--metadata-on is %s: want auto, any, or numbers of devices with commas".formatted(metadataOn));
         }
         var code = Optional.ofNullable(data).map(form -> parsed(() -> Code.parse(form), why -> "--data is %s: %s".formatted(form, why)));
-        var settings = code.map(form -> "&data=" + form.toString().replace("+", "%2B")).orElse("") + setting("--metadata", "metadata", metadata)
+        var settings = code.map(form -> "&data=" + form.toString().replace("+", "%2B")).orElse("")
+                + setting("--metadata", "metadata", metadata)
                 + (metadataOn == null ? "" : "&metadata_on=" + metadataOn)
                 + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate(rate));
         var dir = environment().absolute(dirArgument);

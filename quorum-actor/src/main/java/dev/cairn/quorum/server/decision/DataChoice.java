@@ -7,7 +7,9 @@ import dev.cairn.allocator.Stripes;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Spread;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.state.ServerState;
 import java.util.List;
@@ -34,7 +36,21 @@ public final class DataChoice {
         failing = devices;
     }
 
+    /// With parity a mount gets whole sectors while those are enough, so that new blocks avoid sectors with committed ones.
     public List<Extent> choose(long rid, long wantedBlocks, int extentsMax) {
+        var chosen = chooseBlocks(rid, wantedBlocks, extentsMax);
+        var whole = Code.wholeSectors(Spread.code(state.chunks().policy()).k(), chosen);
+        return suffice(rid, whole, Extent.blocks(chosen)) ? whole : chosen;
+    }
+
+    /// Whether a refill of `count` blocks can make do with these.
+    private boolean suffice(long rid, List<Extent> blocks, long count) {
+        long held = state.pools().dataShare(HolderId.mount(rid)).blocks();
+        return Extent.blocks(blocks) == count || (state.chunks().hasParity()
+                && held + Extent.blocks(blocks) >= Math.max(state.pools().policy().dataLowMark(), (held + count) / 2));
+    }
+
+    private List<Extent> chooseBlocks(long rid, long wantedBlocks, int extentsMax) {
         var pools = state.pools();
         var map = state.chunks();
         long count = pools.dataRefill(HolderId.mount(rid), wantedBlocks);
@@ -43,7 +59,8 @@ public final class DataChoice {
             String node = state.mounts().get(rid).nodeId;
             var unsound = devices(device -> device.getOut() || failing.contains(device.getNr()));
             var local = devices(device -> device.getNodeId().equals(node) && !unsound.contains(device.getNr()));
-            Predicate<Chunk> sound = chunk -> !isOnAny(chunk, unsound);
+            Predicate<Chunk> sound = chunk -> chunk.copies().stream()
+                    .allMatch(copy -> !unsound.contains(copy.device()) || isRebuiltFragment(copy, chunk, unsound));
             Predicate<Chunk> near = sound.and(chunk -> isOnAny(chunk, local));
             boolean seeksNear = !local.isEmpty() && zoneBlocks == 0;
             List<Supplier<List<Extent>>> choices = List.of(
@@ -54,7 +71,7 @@ public final class DataChoice {
                     () -> unsound.isEmpty() ? List.of() : striped(rid, writable(rid), count, extentsMax));
             for (var choice : choices) {
                 var found = choice.get();
-                if (Extent.blocks(found) == count) {
+                if (!found.isEmpty() && suffice(rid, found, count)) {
                     return found;
                 }
             }
@@ -101,6 +118,11 @@ public final class DataChoice {
 
     private Set<Integer> devices(Predicate<VolumeDevice> which) {
         return state.chunks().devices().stream().filter(which).map(VolumeDevice::getNr).collect(Collectors.toSet());
+    }
+
+    /// The fragments of a machine that is off stay in the map beside their successors.
+    private static boolean isRebuiltFragment(Copy copy, Chunk chunk, Set<Integer> unsound) {
+        return copy.isFragment() && chunk.copies().stream().anyMatch(twin -> twin.hasSameBytesAs(copy) && !unsound.contains(twin.device()));
     }
 
     private static boolean isOnAny(Chunk chunk, Set<Integer> devices) {

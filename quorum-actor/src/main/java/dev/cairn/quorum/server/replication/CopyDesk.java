@@ -6,6 +6,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Losses;
 import dev.cairn.chunks.Spread;
@@ -364,7 +365,7 @@ final class CopyDesk {
         var job = CopyJob.newBuilder().setId((state.term() << 32) | ++jobsGiven).setTarget(ChunkMap.message(best.copy, best.blocks))
                 .setYields(yields(nowNanos) && !lastCopy).setPieceBlocks(best.phase == Phase.BLOCK_BY_BLOCK ? 1 : 0)
                 .addAllAlso(Copy.messages(best.targets.stream().filter(target -> !target.equals(best.copy)).toList()))
-                .addAllInShare(Extent.messages(FragmentRules.wholeSectors(best.copy, inShare(rid, best.copy.space(), best.blocks))))
+                .addAllInShare(Extent.messages(Code.wholeSectors(best.copy.k(), inShare(rid, best.copy.space(), best.blocks))))
                 .setReadsBack(moves && best.targets.stream().map(target -> maps.map().device(target.device()))
                         .anyMatch(one -> one.getVerified() || one.getVerifyVersion() != 0));
         var openings = new TreeMap<Copy, Long>();

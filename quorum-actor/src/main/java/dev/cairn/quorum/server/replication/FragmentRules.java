@@ -18,19 +18,6 @@ import org.jspecify.annotations.NullMarked;
 final class FragmentRules {
     private FragmentRules() {}
 
-    /// The parts of the extents that fill whole sectors.
-    static List<Extent> wholeSectors(Copy copy, List<Extent> extents) {
-        var whole = new ArrayList<Extent>();
-        for (var blocks : extents) {
-            long start = Math.ceilDiv(blocks.start(), copy.k()) * copy.k();
-            long end = blocks.end() / copy.k() * copy.k();
-            if (start < end) {
-                whole.add(new Extent(start, end - start));
-            }
-        }
-        return whole;
-    }
-
     /// Those of the free blocks in whose sectors the copy misses no other block.
     static List<Extent> withoutSharedSectors(Copy copy, List<Extent> free, ExtentSet missing) {
         if (!copy.isFragment()) {

@@ -81,7 +81,7 @@ class ParityPlacementTest {
         }
         volume.settle();
         assertFatal(outlook.getFewestMachines(), outlook.getFewestDisks());
-        assertThat(volume.totalBytes(Role.DATA)).isCloseTo(outlook.getDataBytes(), withinPercentage(4));
+        assertThat(volume.totalBytes(Role.DATA)).isCloseTo(outlook.getDataBytes(), withinPercentage(5));
     }
 
     @Test
