@@ -20,6 +20,7 @@ import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
+import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -90,6 +91,18 @@ class OfflineTest extends OnTwoMounts {
                     var part = Arrays.copyOfRange(contents, first, (int) Math.min(SIZE, first + wait.getRange().getCount() * BLOCK));
                     assertThat(staging.stage(wait.getRange().getIno(), wait.getDataVersion(), first, bytes(part)).getErrno()).isZero();
                 }
+        }
+    }
+
+    @Test
+    void a_hole_in_offline_contents_replaces_the_pages_from_before_the_release() throws Exception {
+        try (var file = FileChannel.open(a.resolve("file"))) {
+            var block = ByteBuffer.allocate(BLOCK);
+            file.read(block, 0);
+            release();
+            cairn(a, "punch-offline", "-V", Long.toString(version), "-o", "0", "-l", "4K", "file").orFail();
+            file.read(block.clear(), 0);
+            assertThat(block.array()).containsOnly(0);
         }
     }
 

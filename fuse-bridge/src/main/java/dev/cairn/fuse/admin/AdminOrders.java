@@ -119,7 +119,13 @@ final class AdminOrders {
         Part part = (tx, done) -> Archive.punch(tx, call.ino(), punch.getDataVersion(), punch.getOffset() + done, punch.getLength() - done);
         // Each part checks only its own extents, and a late refusal must not leave the first ones punched.
         inParts(call, OperationKind.PUNCH_OFFLINE, punch.getLength(), true, part);
-        if (!dryRun) inParts(call, OperationKind.PUNCH_OFFLINE, punch.getLength(), false, part);
+        if (dryRun) return;
+        try {
+            inParts(call, OperationKind.PUNCH_OFFLINE, punch.getLength(), false, part);
+        } finally {
+            // The kernel keeps its pages of released blocks.
+            if (call.request.calls.known.mayHavePages(call.ino())) call.request.dropPages(call.ino(), punch.getOffset(), punch.getLength());
+        }
     }
 
     /// With a version, the blocks take the place of offline ones: they are staged.
@@ -139,7 +145,7 @@ final class AdminOrders {
         });
         if (dryRun) return;
         if (call.request.calls.known.mayHavePages(source)) call.request.dropPages(source, move.getFromOffset(), length);
-        // The kernel has no pages of offline blocks, but a reader may wait there with a page locked.
+        // Staging changes no contents, and a reader may wait there with a page locked.
         if (stages) return;
         call.request.dropPages(call.ino(), move.getOffset(), length);
         // A read of the source that is under way ends before the commit: it must not see what is written to the blocks next.
