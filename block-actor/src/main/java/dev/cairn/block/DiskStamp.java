@@ -20,6 +20,11 @@ public record DiskStamp(long generation, Optional<JournalPoint> point) {
     static final List<LabelNote> NOTES = List.of(LabelNote.GENERATION, LabelNote.GENERATION_COPY);
     private static final Logger LOG = LoggerFactory.getLogger(DiskStamp.class);
 
+    /// Whether this range of a device is one of the stamp's notes, and nothing else.
+    public static boolean isNote(long firstByte, long bytes) {
+        return NOTES.stream().anyMatch(note -> note.isExactly(firstByte, bytes));
+    }
+
     /// The newer of the notes that are sound, past the page cache.
     public static DiskStamp read(BlockDevice device, long fsid) {
         return NOTES.stream().flatMap(note -> read(note, device, fsid).stream())

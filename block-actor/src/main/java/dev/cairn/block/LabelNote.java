@@ -39,6 +39,10 @@ public enum LabelNote {
         byteOffset = offsetKiB * 1024;
     }
 
+    boolean isExactly(long firstByte, long bytes) {
+        return firstByte == byteOffset && bytes == BYTES;
+    }
+
     /// A buffer for the content of a note.
     public static ByteBuffer content() {
         return ByteBuffer.allocate(CHECKSUM_AT - CONTENT_AT);

@@ -9,6 +9,7 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Disk;
+import dev.cairn.block.DiskStamp;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.IoPriority;
@@ -65,6 +66,7 @@ public final class DeviceService implements LinkService {
     private final long incarnation;
     private final Optional<DeviceSession> shared;
     private final long labelBytes;
+    private final boolean servesStamps;
     /// By opener.
     private final Map<Long, Session> sessions = new ConcurrentHashMap<>();
 
@@ -74,20 +76,30 @@ public final class DeviceService implements LinkService {
             Supplier<LinkBudget> budgets, long labelBytes) {
         this(open -> open.getUuid().isEmpty()
                 ? Map.of(DeviceLabel.Role.METADATA, metadata, DeviceLabel.Role.DATA, data).get(open.getDevice())
-                : null, shared, admission, budgets, labelBytes);
+                : null, shared, admission, budgets, labelBytes, false);
     }
 
     /// Serves the devices that this node owns. Their gates refuse a fenced mount by its map version, so nobody is asked about it.
     ///
     /// @param gates by uuid; null for a device that this node does not have
     public static DeviceService ofOwned(Function<ByteString, DeviceGate> gates) {
+        return ofDisks(gates, false);
+    }
+
+    /// As [#ofOwned], on a machine whose node is stopped. A check reads each [DiskStamp] there, and a repair writes it.
+    public static DeviceService ofStopped(Function<ByteString, DeviceGate> gates) {
+        return ofDisks(gates, true);
+    }
+
+    private static DeviceService ofDisks(Function<ByteString, DeviceGate> gates, boolean servesStamps) {
         return new DeviceService(open -> gates.apply(open.getUuid()), Optional.empty(), _ -> CompletableFuture.completedFuture(true),
-                LinkBudget::ofDirectMemory, Disk.FIRST_BYTE);
+                LinkBudget::ofDirectMemory, Disk.FIRST_BYTE, servesStamps);
     }
 
     private DeviceService(Function<OpenDevice, DeviceGate> gates, Optional<DeviceSession> shared, Admission admission,
-            Supplier<LinkBudget> budgets, long labelBytes) {
+            Supplier<LinkBudget> budgets, long labelBytes, boolean servesStamps) {
         this.gates = gates;
+        this.servesStamps = servesStamps;
         this.budgets = budgets;
         this.labelBytes = labelBytes;
         this.shared = shared;
@@ -105,7 +117,7 @@ public final class DeviceService implements LinkService {
             request.reply(failed(DeviceFailure.Kind.NOT_OPEN, "the device is not open on this link").build());
         } else {
             try {
-                check(asked, session.device);
+                check(asked, request.frame().bulkBytes(), session.device);
                 ask(session, asked, request);
             } catch (DeviceException | IllegalArgumentException | ArithmeticException e) {
                 request.reply(failed(session, e));
@@ -152,7 +164,7 @@ public final class DeviceService implements LinkService {
                 });
     }
 
-    private void check(DeviceRequest asked, BlockDevice device) throws DeviceException {
+    private void check(DeviceRequest asked, long bulkBytes, BlockDevice device) throws DeviceException {
         var ranges = asked.getVerify().getRangesList();
         long firstByte = switch (asked.getBodyCase()) {
             case READ -> asked.getRead().getByteOffset();
@@ -164,7 +176,8 @@ public final class DeviceService implements LinkService {
         };
         // The first block has nothing of Cairn's, and a reader tells a bad block from a failed device by it.
         boolean probes = asked.hasRead() && firstByte == 0 && asked.getRead().getBytes() <= MetadataBlock.BYTES;
-        if (firstByte < labelBytes && !probes) {
+        boolean isStamp = servesStamps && DiskStamp.isNote(firstByte, asked.hasWrite() ? bulkBytes : asked.getRead().getBytes());
+        if (firstByte < labelBytes && !probes && !isStamp) {
             throw new DeviceException(device.name() + ": the label area is not served");
         }
         if (isTooLarge(asked.getRead().getBytes()) || ranges.stream().anyMatch(range -> isTooLarge(range.getBytes()))) {

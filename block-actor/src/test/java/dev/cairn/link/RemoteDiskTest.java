@@ -10,6 +10,7 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Disk;
+import dev.cairn.block.DiskStamp;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.block.simulated.SimulatedDevice;
@@ -21,6 +22,7 @@ import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
@@ -72,6 +74,26 @@ class RemoteDiskTest {
             present.set(DeviceGate.start(kit.system(), SimulatedDevice.create("disk", 4096, 1024)));
             disk.serve(under(9, new DeviceOperation.Read(Disk.FIRST_BYTE, bytes, false)));
             assertThat(bytes.get(ValueLayout.JAVA_BYTE, 0)).isZero();
+        } finally {
+            kit.shutdownTestKit();
+        }
+    }
+
+    @Test
+    void aStoppedMachineServesTheStampAndNothingElseOfTheLabelArea() throws Exception {
+        var kit = ActorTestKit.create();
+        var gate = DeviceGate.start(kit.system(), SimulatedDevice.create("disk", 4096, 1024));
+        var served = new LinkSettings(7, new Keyring(new Secret(new byte[32])),
+                Map.of(DeviceService.NUMBER, DeviceService.ofStopped(_ -> gate)));
+        try (var server = LinkServer.start(served, new InetSocketAddress("127.0.0.1", 0));
+                var client = LinkClient.start(served, List.of(new InetSocketAddress("127.0.0.1", server.port())))) {
+            client.link().toCompletableFuture().join();
+            var disk = new RemoteDisk(client, UUID, "disk", MOUNT);
+            new DiskStamp(5, Optional.empty()).write(disk, 7);
+            assertThat(DiskStamp.read(disk, 7).generation()).isEqualTo(5);
+            assertThatThrownBy(() -> disk.read(64 << 10, Arena.ofAuto().allocate(4096))).hasMessageContaining("label area");
+            assertThatThrownBy(() -> disk.read(72 << 10, Arena.ofAuto().allocate(64 << 10))).hasMessageContaining("label area");
+            assertThatThrownBy(() -> disk.write(72 << 10, Arena.ofAuto().allocate(64 << 10))).hasMessageContaining("label area");
         } finally {
             kit.shutdownTestKit();
         }

@@ -65,7 +65,7 @@ public final class DiskServer implements AutoCloseable {
             }
         })));
         var member = file.read();
-        server = Optional.of(LinkServer.start(disks.links(Map.of(DeviceService.NUMBER, DeviceService.ofOwned(gates::get))),
+        server = Optional.of(LinkServer.start(disks.links(Map.of(DeviceService.NUMBER, DeviceService.ofStopped(gates::get))),
                 new InetSocketAddress(member.getAddress(), member.getPort())));
     }
 
