@@ -45,6 +45,11 @@ class OfflineSnapshotTest {
             OnTwoMounts.cairn(volume.mount, "snapshot", "delete", "then").orFail();
             sweep(volume);
             assertThat(keys(bucket)).doesNotContain(object);
+
+            // The stand-ins of the snapshot's readers are still there.
+            assertThat(volume.agent.verify().getDamagedFiles()).isZero();
+            volume.agent.release();
+            assertThat(volume.agent.knowsOfDamage()).isFalse();
         }
     }
 

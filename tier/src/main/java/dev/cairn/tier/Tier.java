@@ -91,6 +91,12 @@ public record Tier(String name, int index) {
         return copy != null && copy.version() == file.version() && damage(file) == null;
     }
 
+    /// Whether the file only caches offline contents for the readers of a snapshot. Its object may go when that snapshot is deleted.
+    public boolean isStandIn(TierFile file) {
+        var copy = copy(file);
+        return file.regular() && file.links() == 0 && copy != null && !file.notes().containsKey(reference(copy.object()));
+    }
+
     /// Whether a live file has contents that have never been copied to this tier, and that could be.
     public boolean lacksCopy(TierFile file) {
         var copy = copy(file);

@@ -147,7 +147,7 @@ public final class Releaser {
             long heldBytes = ReleaseRules.heldBytes(extents);
             if (heldBytes == 0 || !ranges.isEmpty()) {
                 requireSeparateStores(file);
-                if (!confirm(file)) {
+                if (!tier.isStandIn(file) && !confirm(file)) {
                     return;
                 }
                 for (var range : ranges) {

@@ -64,7 +64,7 @@ record NeededCopies(Volume volume, Tier tier) {
 
     private boolean visit(Place place, TierFile file, Volume.Visitor<Item> visitor) throws IOException {
         var copy = file == null ? null : tier.copy(file);
-        return copy == null || visitor.visit(new Item(place, file, copy, place.getPhase() == Phase.LIVE));
+        return copy == null || tier.isStandIn(file) || visitor.visit(new Item(place, file, copy, place.getPhase() == Phase.LIVE));
     }
 
     private static Place place(Phase phase, int snapshot, long seq, long ino) {
