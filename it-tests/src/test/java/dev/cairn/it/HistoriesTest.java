@@ -148,8 +148,6 @@ class HistoriesTest {
         Scratch.await(PATIENCE, "the end of the conflict", () -> !a.status().contains("history-conflict"));
 
         down(a);
-        // The write waits for the next server, which the command would not.
-        write(b, "without a");
         b.cairn("device", "add", Files.move(moved, b.home.resolve("3")), b.mount).orFail();
         a.up().orFail();
         Scratch.await(PATIENCE, "a node that forgets the moved disk", () -> !a.status().contains("device-error"));

@@ -30,6 +30,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.Set;
 import java.util.concurrent.Executors;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -58,6 +59,8 @@ import org.slf4j.LoggerFactory;
 public final class AdminHttp implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(AdminHttp.class);
     private static final String TEXT = "text/plain; version=0.0.4; charset=utf-8";
+    private static final Set<String> ORDERS_FOR_THE_SERVER = Set.of("/check", "/resize", "/fence", "/disks", "/copies", "/upgrade");
+    private static final Duration FAILOVER_WITHIN = Duration.ofSeconds(25);
 
     /// Returns the answer when it is done.
     private interface Order {
@@ -161,9 +164,15 @@ public final class AdminHttp implements AutoCloseable {
                 default -> order == null ? refusal(404, "there is no " + path) : refusal(405, "want POST");
             };
             case "POST" -> order == null ? refusal(404, "there is no " + path)
-                    : authorized(exchange) ? json(200, order.run(query(exchange))) : refusal(403, "this request needs the token from the state directory");
+                    : authorized(exchange) ? run(path, order, query(exchange)) : refusal(403, "this request needs the token from the state directory");
             default -> refusal(405, "want GET, HEAD or POST");
         };
+    }
+
+    /// An order waits for the next server, as a program's call does.
+    private Answer run(String path, Order order, Map<String, String> query) throws IOException {
+        if (ORDERS_FOR_THE_SERVER.contains(path)) node.volume().question().awaitServer(FAILOVER_WITHIN);
+        return json(200, order.run(query));
     }
 
     /// Null when there is none at this path.

@@ -50,6 +50,7 @@ public final class ServerQuestion {
     private static final SecureRandom RANDOM = new SecureRandom();
     /// For so long a machine that has just been switched off may still count as heard: a lease, and the slots' delay in noticing.
     private static final Duration SILENT_WITHIN = Duration.ofSeconds(12), FENCE_AGAIN = Duration.ofMillis(500);
+    private static final Duration PROBE_WITHIN = Duration.ofSeconds(2), PROBE_AGAIN = Duration.ofMillis(200);
 
     private final ActorSystem<?> system;
     private final long fsid;
@@ -77,7 +78,7 @@ public final class ServerQuestion {
         return AskPattern.<Receptionist.Command, Receptionist.Listing>ask(system.receptionist(),
                 replyTo -> Receptionist.find(key, replyTo), within, system.scheduler())
                 .thenApply(listing -> listing.getServiceInstances(key).stream().findFirst()
-                        .orElseThrow(() -> new QuorumException("no server serves the volume at the moment; try again")));
+                        .orElseThrow(() -> new QuorumException("no server serves the volume at the moment; 'cairn status' says why")));
     }
 
     /// Tells the server, if there is one. The next report makes up for one that is lost.
@@ -112,6 +113,11 @@ public final class ServerQuestion {
     public CompletionStage<MountsSeen> mounts(Duration within) {
         return ask(ServerRequest.newBuilder().setGetMounts(GetMounts.getDefaultInstance()), within)
                 .thenApply(ServerReply::getMountsSeen);
+    }
+
+    /// Returns when a server answers, or the time is over. A listing proves nothing: a dead server stays listed for some seconds.
+    public void awaitServer(Duration within) {
+        new Poll(within, PROBE_AGAIN).until(() -> mounts(PROBE_WITHIN).handle((_, failure) -> failure == null).toCompletableFuture().join());
     }
 
     /// As [#mounts], but it waits.
