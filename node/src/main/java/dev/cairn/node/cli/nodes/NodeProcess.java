@@ -29,6 +29,9 @@ import java.util.Optional;
 /// Starts a node in the background and waits until its mounts are usable.
 record NodeProcess(Environment environment, StateDirectory state, Progress progress) {
     static final Duration USABLE_WITHIN = Duration.ofSeconds(90);
+    /// For a node that reports no fault, such as one on a busy machine.
+    private static final Duration SLOW_START_MAX = Duration.ofMinutes(9);
+    private static final String NOT_OPENED = "it has not opened its devices and journal yet";
     private static final Duration STOPS_WITHIN = Duration.ofSeconds(30);
     static final String DURING_RESTART = "wait: programs keep the mount and go on when the node has started, but stopping the node would end the mount";
     private static final String LAUNCHER = "cairn.launcher", READY = "it has just become ready";
@@ -155,14 +158,24 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     }
 
     private void awaitUsable(Process process) {
+        var waited = Duration.ZERO;
         while (!awaitUsableOnce(process)) {
-            // Other machines and operators may come whenever they like, and a conversion takes as long as the volume is large.
+            // Other machines and operators may come whenever they like.
             if (waitsForOthers().isPresent() || state.isRestarting()) continue;
-            var why = whyNotReady();
-            if (!why.contains(Format1Conversion.CONVERTING) && !why.contains(RescueDevices.PREPARING) && !why.equals(READY))
-                throw new CommandFailure("the node is not usable after " + USABLE_WITHIN.toSeconds() + " s: " + why
-                        + advice().complete("; 'cairn status --state STATE' says more, 'cairn down --state STATE' stops it"));
+            waited = waited.plus(USABLE_WITHIN);
+            var failure = failureOfStart(whyNotReady(), waited);
+            if (failure.isPresent()) throw new CommandFailure(advice().complete(failure.get()));
         }
+    }
+
+    /// Empty while waiting is still the right thing to do.
+    static Optional<String> failureOfStart(String whyNotReady, Duration waited) {
+        // These take as long as the volume is large.
+        if (whyNotReady.contains(Format1Conversion.CONVERTING) || whyNotReady.contains(RescueDevices.PREPARING)) return Optional.empty();
+        boolean onlySlow = whyNotReady.startsWith(Condition.Name.STARTING.text() + ":") || whyNotReady.startsWith(NOT_OPENED);
+        if (whyNotReady.equals(READY) || (onlySlow && waited.compareTo(SLOW_START_MAX) < 0)) return Optional.empty();
+        return Optional.of("the node is not usable after %d s: %s; it goes on trying, and 'cairn status --state STATE' says what to do"
+                .formatted(waited.toSeconds(), whyNotReady));
     }
 
     private boolean awaitUsableOnce(Process process) {
@@ -212,7 +225,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     private String whyNotReady() {
         try {
             var running = state.running();
-            if (running.isEmpty()) return "it has not opened its devices and journal yet, see " + state.log();
+            if (running.isEmpty()) return NOT_OPENED + ", see " + state.log();
             var why = new NodeClient(running.get()).status().report().getWhyNotReady();
             return why.isEmpty() ? READY : why;
         } catch (IOException e) {
