@@ -98,7 +98,8 @@ class TierRestoreTest {
                 var tier = TestTier.make(found, server);
                 assertThat(restore(found).err()).contains("has no catalogue of another volume");
                 var volume = Long.toHexString(SimulatedVolume.FSID);
-                assertThat(restore(found, "--volume", volume).orFail().out()).startsWith("restored ")
+                assertThat(restore(found, "--volume", volume).orFail().out()).startsWith("plan       restore volume " + volume)
+                        .contains("\nrestored ")
                         .contains("lost       the contents of 1 files").contains(" dir/never.draft\n");
                 assertThat(sh(LOOK, found)).isEqualTo(before);
                 assertThat(xattrs(found)).isEqualTo(XATTRS);
