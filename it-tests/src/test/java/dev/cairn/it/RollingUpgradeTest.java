@@ -36,6 +36,7 @@ class RollingUpgradeTest {
     }
 
     @Test
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void copiesFromVersion03() throws IOException {
         roll(Release.V0_3, "copies");
     }

@@ -18,10 +18,14 @@ import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 import org.awaitility.Awaitility;
 import org.awaitility.core.ThrowingRunnable;
+import org.awaitility.pollinterval.PollInterval;
 
 /// A directory of a test's own, in which it makes devices, mounts and starts nodes. Closing it ends and removes all of them,
 /// also after a failure.
 public final class Scratch implements AutoCloseable {
+    /// Most conditions run a command, which takes CPU time from the nodes that the test waits for.
+    private static final PollInterval BACKOFF = (count, _) -> Duration.ofMillis(Math.min(50 + 50L * count, 700));
+
     public final Path dir;
     private final List<Path> loops = new ArrayList<>();
 
@@ -84,12 +88,12 @@ public final class Scratch implements AutoCloseable {
     }
 
     static void await(Duration within, String what, java.util.concurrent.Callable<Boolean> until) {
-        Awaitility.await(what).atMost(within).pollInterval(Duration.ofMillis(100)).until(until);
+        Awaitility.await(what).atMost(within).pollInterval(BACKOFF).until(until);
     }
 
     /// For what follows a change with a delay: status, metrics, the log, and the space of deleted files.
     static void eventually(ThrowingRunnable assertion) {
-        Awaitility.await().pollInSameThread().pollDelay(Duration.ZERO).pollInterval(Duration.ofMillis(200)).atMost(Duration.ofMinutes(2))
+        Awaitility.await().pollInSameThread().pollDelay(Duration.ZERO).pollInterval(BACKOFF).atMost(Duration.ofMinutes(2))
                 .untilAsserted(assertion);
     }
 

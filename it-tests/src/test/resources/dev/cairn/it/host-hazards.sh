@@ -38,7 +38,8 @@ exit 8
 END
 chmod +x bin/smartctl
 cp -aL "$("$1/cairn" java-home)" jdk 2>/dev/null || test -x jdk/bin/java
-cp "$1/node/target/cairn-node.jar" node.jar
+cp -p "$1/node/target/cairn-node.jar" node.jar
+for cache in aot command.aot; do ln -s "$1/node/target/cairn-node.$cache" node.$cache; done
 echo data >"$M/nightly"
 PATH=$W/bin:$PATH CAIRN_JAVA=$W/jdk CAIRN_JAR=$W/node.jar "$1/cairn" up --state "$S" --listen "127.0.0.1:$4" \
     --device "$disk" --device b.img --device c.img "$M" >said 2>&1

@@ -362,8 +362,11 @@ def install(launcher):
     """Replaces the files of the one installation as a package manager does: running nodes keep the former ones."""
     os.makedirs('installed', exist_ok=True)
     jars = (os.path.join(os.path.dirname(launcher), place, 'cairn-node.jar') for place in ('.', 'node/target'))
-    for source in launcher, next(filter(os.path.exists, jars)):
-        os.rename(shutil.copy(source, 'installed/next'), 'installed/' + os.path.basename(source))
+    jar = next(filter(os.path.exists, jars))
+    for source in launcher, jar:
+        os.rename(shutil.copy2(source, 'installed/next'), 'installed/' + os.path.basename(source))
+    for cache in 'cairn-node.aot', 'cairn-node.command.aot':
+        run('ln', '-sf', os.path.join(os.path.dirname(jar), cache), 'installed')
     return os.path.abspath('installed/cairn')
 
 
