@@ -99,7 +99,7 @@ groups:
         expr: cairn:condition{name="bad-blocks"} == 1
         labels: {severity: ticket}
         annotations:
-          summary: "A device had bad blocks, which were healed from other copies in volume {{ $labels.volume }}"
+          summary: "A device had bad blocks, which repair rewrites from other copies, in volume {{ $labels.volume }}"
           action: "`cairn device list DIR` counts them for each device. Run a scrub, and replace a disk whose number grows."
 
       # Prometheus need not scrape every node: the nodes report each other's conditions.

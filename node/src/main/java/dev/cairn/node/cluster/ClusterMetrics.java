@@ -78,7 +78,7 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
             gauges.add("cairn_volume_device_size_bytes", "Room for copies", labels, (double) device.getSizeBytes());
             gauges.add("cairn_volume_device_placed_bytes", "Room that chunks take", labels, (double) device.getPlacedBytes());
             gauges.add("cairn_volume_device_missing_bytes", "What the device has yet to get", labels, (double) device.getMissingBytes());
-            gauges.add("cairn_volume_device_bad_blocks", "Blocks that were healed, ever", labels, (double) device.getBadBlocks());
+            gauges.add("cairn_volume_device_bad_blocks", "Blocks that were found bad, ever", labels, (double) device.getBadBlocks());
             if (device.hasUsedBytes()) {
                 gauges.add("cairn_volume_device_used_bytes", "The part of its chunks that is not free", labels,
                         (double) device.getUsedBytes());

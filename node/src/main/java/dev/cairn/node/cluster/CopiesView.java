@@ -305,8 +305,9 @@ public sealed class CopiesView permits PairView {
         var bad = report.getDevicesList().stream().filter(device -> device.getDevice().getBadBlocks() > 0
                 && nowSeconds - device.getDevice().getLastBadUnixSeconds() < BAD_BLOCKS_FOR.toSeconds()).toList();
         if (!bad.isEmpty()) {
-            found.add(new Condition(Name.BAD_BLOCKS, "bad blocks were healed from other copies: "
-                    + named(bad, device -> " (%d so far)".formatted(device.getDevice().getBadBlocks()))));
+            found.add(new Condition(Name.BAD_BLOCKS, "bad blocks were found: " + named(bad, device -> " (%d so far, %s)".formatted(
+                    device.getDevice().getBadBlocks(),
+                    device.getMissingBytes() == 0 ? "healed" : Bytes.human(device.getMissingBytes()) + " still to be rewritten"))));
         }
         return found;
     }

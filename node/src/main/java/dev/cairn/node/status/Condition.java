@@ -99,7 +99,7 @@ public record Condition(Name name, String what, String action) {
         REPAIR_STALLED(Severity.WARNING, "repair needs a mount, a device that is in and has the blocks, and a disk that takes writes; give a full one room, "
                 + "or run 'cairn device replace NR PATH DIR' on the machine of one that fails. That one is rebuilt without a command only "
                 + "if other machines have room for its copies"),
-        /// Bad blocks were healed within the last day.
+        /// Bad blocks were found within the last day. Repair rewrites them.
         BAD_BLOCKS(Severity.WARNING, "nothing is lost: run 'cairn scrub start DIR', and replace the disk if the number grows"),
         /// A disk reports its own decay through SMART.
         DISK_DECAYING(Severity.WARNING, "run 'cairn scrub start DIR'; if the disk is failing or its numbers grow, "

@@ -116,6 +116,16 @@ class CopiesViewTest {
     }
 
     @Test
+    void a_bad_block_is_healed_only_when_it_has_been_rewritten() {
+        var report = report("a", "b");
+        report.getDevicesBuilder(0).setMissingBytes(4096).getDeviceBuilder().setBadBlocks(1).setLastBadUnixSeconds(NOW);
+        assertThat(view(report, 3, 3).conditions().getLast().what()).contains("4K still to be rewritten").doesNotContain("healed");
+
+        report.getDevicesBuilder(0).clearMissingBytes();
+        assertThat(view(report, 3, 3).conditions().getLast().what()).contains("healed");
+    }
+
+    @Test
     void unreadable_data_is_critical_and_names_its_disk_and_a_pending_verification_is_told() {
         var report = report("a", "b", "c");
         report.getDevicesBuilder(2).setAwaitsVerification(true);

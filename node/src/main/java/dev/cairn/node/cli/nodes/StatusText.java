@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.block.Formats;
 import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.cluster.ClusterView;
+import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterReport;
@@ -186,7 +187,8 @@ final class StatusText {
         add("scrub", !cluster.hasLastScrub() ? "none is known to have finished"
                 : "finished %s on %s".formatted(ago(last.getFinishedSec()), last.getNode()) + (!last.hasDamaged() ? ""
                 : ": %s, %s, %s".formatted(count(last.getFiles(), "file"), Bytes.human(last.getDoneBytes()),
-                        last.getDamaged() == 0 ? "no damage" : count(last.getDamaged(), "damaged place"))));
+                        last.getDamaged() > 0 ? count(last.getDamaged(), "damaged place")
+                        : ScrubCommand.unhealed(new NodeStatus(status)).isEmpty() ? "no damage" : "bad blocks are not rewritten yet")));
         for (var scrub : cluster.getScrubsList()) {
             add("scrub", "%s on %s, at %s of %s"
                     .formatted(scrub.getState(), scrub.getNode(), Bytes.human(scrub.getDoneBytes()), Bytes.human(scrub.getTotalBytes())));

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.NodeReport;
+import java.time.Instant;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -29,6 +30,14 @@ class ScrubCommandTest {
     void aDiskThatWentOutAfterARecentBadBlockIsNamed() {
         assertThat(ScrubCommand.unhealed(status(new Condition(Condition.Name.BAD_BLOCKS, "device 4"))))
                 .singleElement().asString().contains("device 4");
+    }
+
+    @Test
+    void statusDoesNotSayNoDamageBesideAFailedRewrite() {
+        var report = status(new Condition(Condition.Name.REPAIR_STALLED, "repair fails")).report().toBuilder();
+        report.getClusterBuilder().getLastScrubBuilder().setDamaged(0);
+        assertThat(String.join("\n", StatusText.of(report.build(), Instant.EPOCH))).contains("not rewritten").doesNotContain("no damage");
+        assertThat(String.join("\n", StatusText.of(report.clearConditions().build(), Instant.EPOCH))).contains("no damage");
     }
 
     @Test
