@@ -5,17 +5,17 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.LinkedHashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.SequencedSet;
+import java.util.SequencedMap;
 import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /// Decides about the calls at one device: which are refused, which run, which wait, and which are past their deadlines.
-/// The core of [BlockStorage]: no clock, no threads, no I/O.
+/// The core of [BlockStorage]: no clock, no threads, no I/O. [IoScheduler] chooses among the waiting calls.
 ///
 /// A call that is past its deadline is *abandoned*: its caller gets an error, and its transfer goes on. Until an abandoned write or
 /// discard has ended, the same user may change nothing, because the late one could land behind a newer one.
@@ -24,8 +24,6 @@ final class DeviceQueue {
     static final int RUNNING_MAX = 64;
     /// A waiting call has a blocked thread or a share of a link's budget, so only a fault reaches this bound.
     static final int WAITING_MAX = 4096;
-    /// A fast disk writes this in a millisecond, for which a commit elsewhere waits.
-    static final long WRITE_BACK_BYTES = 1 << 20;
 
     /// A call, and the way to its caller. The queue starts it or fails it; it fails a started one only by abandoning it.
     interface Entry {
@@ -43,17 +41,18 @@ final class DeviceQueue {
     private final String name;
     private final int blockBytes;
     private final long runningBytesMax;
-    private final boolean writesBack;
-    private final DirtyLimit dirty = new DirtyLimit();
+    private final IoScheduler scheduler;
     private final SlowErrors slowErrors = new SlowErrors();
-    /// In the order of their starts.
-    private final SequencedSet<Entry> running = new LinkedHashSet<>();
+    /// With the times of their starts, and in that order.
+    private final SequencedMap<Entry, Long> running = new LinkedHashMap<>();
     private final ArrayDeque<Entry> waiting = new ArrayDeque<>();
     private final Set<Entry> abandoned = new HashSet<>();
     private final List<Drain> drains = new ArrayList<>();
     /// By rid or session, the highest epoch that is refused.
     private final Map<Long, Long> fenced = new HashMap<>();
     private long runningBytes;
+    /// Of the latest call that has come or ended.
+    private long eventNanos;
     private long mapVersionMin;
     private DeviceHealth.Progress progress = DeviceHealth.Progress.NONE;
     private DeviceHealth.Failures failures = DeviceHealth.Failures.NONE;
@@ -61,13 +60,14 @@ final class DeviceQueue {
     /// @param runningBytesMax a larger call runs alone
     /// @param writesBack      the owner submits a write-back whenever [#wantsWriteBack], so writes may be made to wait for one
     DeviceQueue(String name, int blockBytes, long runningBytesMax, boolean writesBack) {
-        this.writesBack = writesBack;
+        scheduler = new IoScheduler(writesBack);
         this.name = name;
         this.blockBytes = blockBytes;
         this.runningBytesMax = runningBytesMax;
     }
 
     void submit(Entry entry) {
+        eventNanos = entry.sinceNanos();
         var refusal = refusal(entry.call());
         refusal = refusal != null ? refusal : slowErrors.expected(entry.call().operation(), entry.sinceNanos());
         if (refusal != null) {
@@ -106,38 +106,17 @@ final class DeviceQueue {
     private void startWhatFits() {
         for (var entry = nextToStart(); entry != null; entry = nextToStart()) {
             waiting.remove(entry);
-            running.add(entry);
-            var operation = entry.call().operation();
-            runningBytes += operation.bytes();
-            switch (operation) {
-                case DeviceOperation.Write write when write.durable() -> dirty.flushBegan();
-                case DeviceOperation.Write write when writesBack -> dirty.add(write);
-                case DeviceOperation.Flush _ -> dirty.flushBegan();
-                case DeviceOperation.StartWriteBack _ -> dirty.writeBackBegan();
-                default -> {}
-            }
+            running.put(entry, eventNanos);
+            runningBytes += entry.call().operation().bytes();
+            scheduler.started(entry, eventNanos);
             entry.start();
         }
     }
 
-    /// Null if no call may start. Reads and flushes pass the changes that wait for the write-back. No change passes a flush,
-    /// which would then have more to write.
+    /// Null if no call may start.
     private Entry nextToStart() {
-        if (waiting.isEmpty() || running.size() >= RUNNING_MAX) {
-            return null;
-        }
-        boolean flushWaits = false;
-        for (var entry : waiting) {
-            var operation = entry.call().operation();
-            // A flush would wait for the write-back's pages anyway, and two passes over the cache make the disk seek between them.
-            boolean waits = operation.flushes() ? running.stream().anyMatch(DeviceQueue::isWriteBack)
-                    : operation.changes() && (flushWaits || dirty.isReached());
-            flushWaits |= operation.flushes();
-            if (!waits) {
-                return runningBytes == 0 || runningBytes + operation.bytes() <= runningBytesMax ? entry : null;
-            }
-        }
-        return null;
+        var next = waiting.isEmpty() || running.size() >= RUNNING_MAX ? null : scheduler.next(waiting, eventNanos);
+        return next == null || runningBytes == 0 || runningBytes + next.call().operation().bytes() <= runningBytesMax ? next : null;
     }
 
     private static boolean isWriteBack(Entry entry) {
@@ -148,7 +127,8 @@ final class DeviceQueue {
     ///
     /// @param failure null after a success
     void ended(Entry entry, Throwable failure, long nowNanos) {
-        running.remove(entry);
+        eventNanos = nowNanos;
+        scheduler.ended(entry, nowNanos - running.remove(entry), nowNanos);
         abandoned.remove(entry);
         runningBytes -= entry.call().operation().bytes();
         if (failure == null) {
@@ -157,9 +137,6 @@ final class DeviceQueue {
         // Only the gate of an owned disk sees each write that mends a sector.
         if (mapVersionMin != 0) {
             slowErrors.ended(entry.call().operation(), failure, entry.sinceNanos(), nowNanos);
-        }
-        if (isWriteBack(entry)) {
-            dirty.writeBackEnded(nowNanos - entry.sinceNanos());
         }
         // After a fence or a restart of the serving node the device is sound, and the mount reports what it has lost.
         if (failure instanceof DeviceException && !(failure instanceof FencedException || failure instanceof WritesLostException)) {
@@ -172,8 +149,7 @@ final class DeviceQueue {
     /// Whether the device should begin to write its cache back. A flush that had to write gigabytes of one program's stream would
     /// keep another program's fsync waiting for seconds.
     boolean wantsWriteBack() {
-        return (dirty.windowBytes() >= WRITE_BACK_BYTES || dirty.isReached()) && calls().noneMatch(DeviceQueue::isWriteBack)
-                && running.stream().noneMatch(entry -> entry.call().operation().flushes());
+        return scheduler.wantsWriteBack() && waiting.stream().noneMatch(DeviceQueue::isWriteBack);
     }
 
     /// Fails the calls that are past their deadlines.
@@ -185,7 +161,7 @@ final class DeviceQueue {
             Duration deadline = entry.call().deadline();
             if (nowNanos - entry.sinceNanos() >= deadline.toNanos()) {
                 var why = new DeadlineException("%s has had no answer within %d ms".formatted(describe(entry), deadline.toMillis()));
-                if (running.contains(entry)) {
+                if (running.containsKey(entry)) {
                     abandoned.add(entry);
                     entry.fail(why);
                 } else {
@@ -253,16 +229,16 @@ final class DeviceQueue {
     }
 
     private Stream<Entry> calls() {
-        return Stream.concat(running.stream(), waiting.stream());
+        return Stream.concat(running.keySet().stream(), waiting.stream());
     }
 
     /// The calls that keep a fence from holding.
     List<Entry> fencedButRunning() {
-        return running.stream().filter(entry -> isFenced(entry.call())).toList();
+        return running.keySet().stream().filter(entry -> isFenced(entry.call())).toList();
     }
 
     Optional<Entry> oldest() {
-        return running.isEmpty() ? Optional.empty() : Optional.of(running.getFirst());
+        return running.isEmpty() ? Optional.empty() : Optional.of(running.firstEntry().getKey());
     }
 
     void worked(long nowNanos) {

@@ -331,14 +331,15 @@ public final class LocalDevice implements BlockDevice {
         }
     }
 
-    // An error of the writing itself is told by the next fdatasync as well.
+    /// {@inheritDoc} It empties a block device's own cache too, which would hide a long queue. For a file that would cost a commit of
+    /// its file system each time.
     @Override
     public void startWriteBack() throws DeviceException {
         if (writeBackFd < 0) return;
         enter();
         try {
-            int answer = Libc.writeBack(writeBackFd);
-            if (answer == -Libc.EIO || answer == -Libc.ENOSPC) writeBackAnswer = answer;
+            int answer = stat.isBlockDevice() ? Libc.fdatasync(writeBackFd) : Libc.writeBack(writeBackFd);
+            if (answer == -Libc.EIO || answer == -Libc.ENOSPC || answer != 0 && stat.isBlockDevice()) writeBackAnswer = answer;
             if (answer != 0) throw new DeviceException(name + ": write-back: " + Libc.reason(-answer));
         } finally {
             leave();

@@ -18,8 +18,6 @@ class DeviceQueueTest {
     private DeviceQueue queue = new DeviceQueue("disk", 4096, BYTES_MAX, false);
     private final List<Call> running = new ArrayList<>();
     private long nowNanos;
-    /// What the writes since the last write-back will cost the disk.
-    private long cachedNanos;
 
     private class Call implements DeviceQueue.Entry {
         final DeviceCall call;
@@ -71,9 +69,13 @@ class DeviceQueueTest {
         return new DeviceOperation.Write(0, MEMORY.asSlice(0, bytes));
     }
 
+    private static DeviceOperation ofStream() {
+        return new DeviceOperation.Write(0, MEMORY, false, IoPriority.STREAM);
+    }
+
     @Test
     void write_back_is_due_after_a_mebibyte_that_no_flush_has_covered_and_one_runs_at_a_time() {
-        var half = new DeviceOperation.Write(0, MemorySegment.ofArray(new byte[(int) DeviceQueue.WRITE_BACK_BYTES / 2]));
+        var half = new DeviceOperation.Write(0, MemorySegment.ofArray(new byte[(int) IoScheduler.WINDOW_BYTES_MIN / 2]));
         queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
         new Call(1, half, 0).submit().end();
         new Call(1, new DeviceOperation.Flush(), 0).submit().end();
@@ -94,6 +96,7 @@ class DeviceQueueTest {
     void flushes_and_write_backs_take_turns_and_a_stream_cannot_starve_a_flush() {
         for (var flushing : List.of(new DeviceOperation.Flush(), new DeviceOperation.Write(0, MEMORY, true))) {
             queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
+            fillWindow();
             var writeBack = new Call(0, new DeviceOperation.StartWriteBack(), 0).submit();
             fillWindow();
             var flush = new Call(1, flushing, 0).submit();
@@ -109,11 +112,12 @@ class DeviceQueueTest {
     }
 
     @Test
-    void a_waiting_flush_holds_later_writes_back_but_no_reads() {
+    void a_waiting_flush_holds_streams_back_but_no_reads() {
         queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
+        fillWindow();
         var writeBack = new Call(0, new DeviceOperation.StartWriteBack(), 0).submit();
         new Call(1, new DeviceOperation.Flush(), 0).submit();
-        var later = new Call(2, write(10), 0).submit();
+        var later = new Call(2, ofStream(), 0).submit();
         assertThat(later.started).isFalse();
         assertThat(new Call(2, new DeviceOperation.Read(0, MEMORY, false), 0).submit().started).isTrue();
         writeBack.end();
@@ -121,54 +125,16 @@ class DeviceQueueTest {
     }
 
     private void fillWindow() {
-        for (int i = 0; i < 1000 && new Call(2, write(BYTES_MAX), 0).submit().started; i++) {
+        for (int i = 0; i < 1000 && new Call(2, ofStream(), 0).submit().started; i++) {
             running.getLast().end();
         }
-    }
-
-    /// Writes as fast as the queue allows, to a disk that needs `nanosEach` for a write. Returns the time of each write-back.
-    private List<Long> writeBackNanos(int bytes, long strideBytes, long nanosEach) {
-        var memory = MemorySegment.ofArray(new byte[bytes]);
-        var times = new ArrayList<Long>();
-        for (long at = 0; times.size() < 10; ) {
-            var writeBack = new Call(0, new DeviceOperation.StartWriteBack(), 0).submit();
-            times.add(cachedNanos);
-            cachedNanos = 0;
-            while (running.size() > 1 || new Call(1, new DeviceOperation.Write(at, memory), 0).submit().started) {
-                assertThat(cachedNanos).isLessThan(60 * SECOND);
-                running.getLast().end();
-                cachedNanos += nanosEach;
-                at += strideBytes;
-            }
-            nowNanos += times.getLast();
-            writeBack.end();
-            while (!running.isEmpty()) {
-                running.getLast().end();
-            }
-        }
-        return times;
-    }
-
-    @Test
-    void a_hard_disk_has_about_a_second_of_writes_cached_whether_they_are_sequential_or_scattered() {
-        queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
-        assertThat(writeBackNanos(1 << 20, 1 << 20, SECOND / 100)).allMatch(nanos -> nanos < SECOND);
-        assertThat(writeBackNanos(4096, 1 << 30, SECOND / 100)).allMatch(nanos -> nanos < 2 * SECOND);
-        assertThat(writeBackNanos(1 << 20, 1 << 20, SECOND / 10).getLast()).isLessThan(SECOND);
-    }
-
-    @Test
-    void a_fast_disk_gets_large_windows_and_its_scattered_writes_do_not_widen_those_of_a_stream() {
-        queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
-        assertThat(writeBackNanos(4096, 1 << 30, SECOND / 10_000).getLast()).isGreaterThan(SECOND / 4);
-        assertThat(writeBackNanos(1 << 20, 1 << 20, SECOND / 1000)).allMatch(nanos -> nanos < SECOND).anyMatch(nanos -> nanos > SECOND / 4);
     }
 
     @Test
     void a_read_passes_a_write_that_waits_for_the_write_back_and_a_fence_ends_that_write() {
         queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
         fillWindow();
-        var held = new Call(1, write(10), 0).submit();
+        var held = new Call(1, ofStream(), 0).submit();
         assertThat(new Call(1, new DeviceOperation.Read(0, MEMORY, false), 0).submit().started).isTrue();
         queue.fence(1, 1, () -> {});
         assertThat(held.started).isFalse();

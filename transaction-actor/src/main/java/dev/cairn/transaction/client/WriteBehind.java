@@ -5,15 +5,19 @@ import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.ForwardingDevice;
+import dev.cairn.block.IoPriority;
+import dev.cairn.block.Throughput;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.chunks.TransferMemory;
 import java.lang.foreign.MemorySegment;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -25,10 +29,16 @@ import org.slf4j.LoggerFactory;
 /// Every other call first waits for the batches that it overlaps, and a flush for all earlier ones. A batch that fails keeps its bytes,
 /// and the next call that needs it tries again. Until then writes go straight to the device, so their programs hear of the failure.
 final class WriteBehind extends ForwardingDevice {
-    static final int BUFFER_BYTES = 8 << 20;
+    static final int BUFFER_BYTES = 12 << 20;
+    /// A batch that is older waits for a stalled device, and no stream waits for it.
+    static final long STALL_NANOS = Duration.ofSeconds(1).toNanos();
 
     private static final Logger LOG = LoggerFactory.getLogger(WriteBehind.class);
     private static final int BATCH_BYTES_MAX = 1 << 20;
+    /// A commit waits for the buffer, so streams may fill it only with what the devices take in this time.
+    private static final long WINDOW_NANOS = Duration.ofMillis(100).toNanos();
+    /// The rest of the buffer is for the write that crosses this bound, and for small writes.
+    private static final int WINDOW_BYTES_MAX = 8 << 20;
     /// Fewer queued bytes, in at most so many batches, wait for more bytes or for the flush.
     private static final int LARGE_BATCH_BYTES = 256 << 10;
     private static final int OPEN_BATCHES_MAX = 8;
@@ -55,6 +65,7 @@ final class WriteBehind extends ForwardingDevice {
     private static final class Batch {
         final long nr;
         final long byteOffset;
+        long sinceNanos;
         /// The replicas are written from it, so it changes only while the batch is queued.
         TransferMemory memory = TransferMemory.NONE;
         long bytes;
@@ -83,6 +94,8 @@ final class WriteBehind extends ForwardingDevice {
     }
 
     private final Writer writer;
+    private final LongSupplier clockNanos;
+    private final Throughput throughput = new Throughput(2L * BATCH_BYTES_MAX, WINDOW_BYTES_MAX);
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition ended = lock.newCondition();
     /// Those that are not written yet, the oldest first.
@@ -94,7 +107,12 @@ final class WriteBehind extends ForwardingDevice {
     private boolean closed;
 
     WriteBehind(BlockDevice device, Writer writer) {
+        this(device, writer, System::nanoTime);
+    }
+
+    WriteBehind(BlockDevice device, Writer writer, LongSupplier clockNanos) {
         super(device);
+        this.clockNanos = clockNanos;
         this.writer = writer;
     }
 
@@ -112,6 +130,10 @@ final class WriteBehind extends ForwardingDevice {
     private long enqueue(long byteOffset, MemorySegment from) {
         lock.lock();
         try {
+            var before = queuedBefore(byteOffset);
+            if (IoPriority.of(from.byteSize() + (before == null ? 0 : before.bytes)) == IoPriority.STREAM) {
+                awaitWindow();
+            }
             long headBytes = Math.max(0, from.byteSize() - (byteOffset + from.byteSize()) % ALIGNMENT_BYTES);
             if (closed || first(batch -> batch.failure != null) != null || !append(byteOffset, from.asSlice(0, headBytes))) {
                 return 0;
@@ -127,6 +149,30 @@ final class WriteBehind extends ForwardingDevice {
     /// Then each stream holds back only its end.
     private boolean holdsMany() {
         return batches.size() > OPEN_BATCHES_MAX && batches.stream().filter(Batch::isHeld).count() > OPEN_BATCHES_MAX;
+    }
+
+    private void awaitWindow() {
+        try {
+            for (long nanos = windowWaitNanos(); nanos > 0 && !closed; nanos = windowWaitNanos()) {
+                var _ = ended.awaitNanos(nanos);
+            }
+        } catch (InterruptedException _) {
+            // The write goes on, because the buffer's size still bounds it.
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /// 0 if the window has room; otherwise the time after which all running batches count as stalled.
+    private long windowWaitNanos() {
+        long nowNanos = clockNanos.getAsLong();
+        long bytes = 0;
+        long waitNanos = 0;
+        for (var batch : batches) {
+            long leftNanos = batch.state == State.RUNNING ? batch.sinceNanos + STALL_NANOS - nowNanos : 0;
+            waitNanos = Math.max(waitNanos, leftNanos);
+            bytes += leftNanos < 0 || batch.isHeld() ? 0 : batch.bytes;
+        }
+        return bytes >= throughput.within(WINDOW_NANOS) || allocatedBytes >= WINDOW_BYTES_MAX ? waitNanos : 0;
     }
 
     private Batch queuedBefore(long byteOffset) {
@@ -236,6 +282,8 @@ final class WriteBehind extends ForwardingDevice {
         var memory = batch.memory;
         var write = new DeviceOperation.Write(batch.byteOffset, memory.segment().asSlice(0, batch.bytes), durable);
         batch.state = State.RUNNING;
+        batch.sinceNanos = clockNanos.getAsLong();
+        throughput.began(batch.sinceNanos);
         running++;
         lock.unlock();
         try {
@@ -254,6 +302,7 @@ final class WriteBehind extends ForwardingDevice {
         lock.lock();
         try {
             running--;
+            throughput.ended(batch.bytes, clockNanos.getAsLong());
             if (failure == null) {
                 batch.state = State.DONE;
                 batches.remove(batch);
@@ -368,6 +417,7 @@ final class WriteBehind extends ForwardingDevice {
         lock.lock();
         try {
             closed = true;
+            ended.signalAll();
             batches.stream().filter(batch -> batch.state != State.RUNNING).forEach(batch -> replaceMemory(batch, TransferMemory.NONE));
         } finally {
             lock.unlock();

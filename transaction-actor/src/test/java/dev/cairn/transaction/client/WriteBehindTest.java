@@ -2,6 +2,7 @@ package dev.cairn.transaction.client;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.CheckedRead;
@@ -13,6 +14,7 @@ import dev.cairn.block.UnreachableException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -22,6 +24,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -34,12 +40,13 @@ class WriteBehindTest {
 
     private final SimulatedDevice disk = SimulatedDevice.create("disk", BLOCK, BLOCKS);
     private final WriteBehind behind = over(new Remote(disk), Runnable::run);
+    private final AtomicLong nowNanos = new AtomicLong();
     /// The writes of `stalling`, which end when a test says so.
     private final List<Stalled> stalled = new ArrayList<>();
     private final WriteBehind stalling = new WriteBehind(new Remote(disk), (write, _) -> {
         stalled.add(new Stalled(write, new CompletableFuture<>()));
         return stalled.getLast().result;
-    });
+    }, () -> nowNanos.addAndGet(WriteBehind.STALL_NANOS + 1));
 
     private record Stalled(DeviceOperation.Write write, CompletableFuture<Void> result) {}
 
@@ -231,6 +238,41 @@ class WriteBehindTest {
         }
         assertThat(disk.history()).hasSize(1);
         assertHas(disk, buffered, 256, 7);
+    }
+
+    @Test
+    void a_stream_gets_as_much_of_the_buffer_as_the_devices_take_in_a_short_time() throws Exception {
+        assertThat(mebibytesBufferedAt(Duration.ofMillis(50))).isBetween(2, 3);
+        assertThat(mebibytesBufferedAt(Duration.ofMillis(5))).isEqualTo(8);
+    }
+
+    private int mebibytesBufferedAt(Duration perMebibyte) throws Exception {
+        var flows = new AtomicBoolean(true);
+        var held = new CompletableFuture<Void>();
+        var buffer = new WriteBehind(new Remote(disk), (_, _) -> {
+            nowNanos.addAndGet(perMebibyte.toNanos());
+            return flows.get() ? CompletableFuture.completedFuture(null) : held;
+        }, nowNanos::get);
+        var mebibyte = blocks(256, 7);
+        for (int nr = 0; nr < 20; nr++) {
+            buffer.writeBehind(0, mebibyte);
+        }
+        flows.set(false);
+        var taken = new AtomicInteger();
+        var stream = new FutureTask<Void>(() -> {
+            for (; taken.get() < 20; taken.incrementAndGet()) {
+                buffer.writeBehind((long) taken.get() << 20, mebibyte);
+            }
+            return null;
+        });
+        var thread = Thread.ofPlatform().daemon().start(stream);
+        await().until(() -> thread.getState() == Thread.State.TIMED_WAITING);
+        int buffered = taken.get();
+        buffer.writeBehind(30L << 20, blocks(1, 8));
+        held.complete(null);
+        stream.get();
+        assertThat(disk.history()).as("writes past the buffer").isEmpty();
+        return buffered;
     }
 
     @Test

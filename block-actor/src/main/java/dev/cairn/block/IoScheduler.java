@@ -1,0 +1,207 @@
+package dev.cairn.block;
+
+import dev.cairn.block.DeviceQueue.Entry;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.HashSet;
+import java.util.Set;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/// Chooses the next call of a [DeviceQueue]. Nothing overtakes within a disk's cache or a TCP connection, so streams get only a *window*
+/// there: what the device moves in one slice of time. `docs/design/queues.md` has the reasons. No clock, no I/O.
+///
+/// A write to a local disk ends in the page cache. So one window of writes collects there while a *round* takes the previous one to the
+/// medium. A round is a write-back, or a flush that has come in its place.
+@NullMarked
+final class IoScheduler {
+    static final long SLICE_NANOS = Duration.ofMillis(80).toNanos();
+    static final long WINDOW_BYTES_MIN = 1 << 20;
+    /// A call on a link may also wait for one slice at the disk.
+    private static final long LINK_SLICE_NANOS = SLICE_NANOS * 3 / 2;
+    /// A device whose flushes are slow by themselves gets a longer slice, so that they take only this part of its time.
+    private static final int SLICE_PER_FLUSH = 8;
+    private static final long SLICE_NANOS_MAX = Duration.ofMillis(500).toNanos();
+    /// A round begins with this part of a window.
+    private static final int WINDOW_PER_ROUND_MIN = 8;
+    /// The elevator can sort only reads that still wait. Beside a round, reads need a whole window for their share of the disk.
+    private static final int WINDOW_PER_SORTED_READS = 4;
+    /// Writes within one such region cost one seek.
+    private static final long REGION_BYTES = 1 << 20;
+    private static final int WINDOW_SEEKS_MIN = 16;
+    private static final int STREAM_BYTES_PER_BACKGROUND_BYTE = 4;
+    /// For streams, and again for background work. The other threads stay free for interactive calls.
+    private static final int CALLS_MAX = DeviceQueue.RUNNING_MAX * 3 / 8;
+
+    /// The running calls of one priority.
+    private static final class InFlight {
+        int calls;
+        /// Without writes into the page cache.
+        long bytes;
+    }
+
+    /// Writes in the page cache.
+    private static final class Dirty {
+        final Set<Long> regions = new HashSet<>();
+        long bytes;
+        boolean hasStream;
+    }
+
+    private record Round(Entry entry, Dirty writes) {}
+
+    private final boolean isLocal;
+    /// Reads and writes share it, so that neither takes the wait for the other as a slow disk.
+    private final Throughput bytes = new Throughput(WINDOW_BYTES_MIN, 1 << 30);
+    private final Throughput seeks = new Throughput(WINDOW_SEEKS_MIN, 1 << 16);
+    private final InFlight streams = new InFlight();
+    private final InFlight background = new InFlight();
+    private final Elevator elevator = new Elevator();
+    private Dirty dirty = new Dirty();
+    private @Nullable Round round;
+    /// A running flush of so little that its time is the fixed cost of a flush.
+    private @Nullable Entry probe;
+    private int flushes;
+    private long sliceNanos;
+    /// What background work may move while streams use the device.
+    private long creditBytes;
+
+    IoScheduler(boolean isLocal) {
+        this.isLocal = isLocal;
+        sliceNanos = isLocal ? SLICE_NANOS : LINK_SLICE_NANOS;
+    }
+
+    /// Null if no call may start.
+    ///
+    /// @param waiting the oldest first
+    @Nullable Entry next(Collection<Entry> waiting, long nowNanos) {
+        boolean flushWaits = false;
+        for (var entry : waiting) {
+            if (entry.call().operation().flushes()) {
+                // Two passes over different pages would make the disk seek between them.
+                if (round == null || (dirty.bytes == 0 && round.entry.call().operation().flushes())) {
+                    return entry;
+                }
+                flushWaits = true;
+            }
+        }
+        for (var entry : waiting) {
+            var operation = entry.call().operation();
+            if (!operation.flushes() && (isCached(operation) ? mayDirty(operation, flushWaits) : mayTransfer(operation))
+                    && (operation.priority() != IoPriority.BACKGROUND || creditBytes > 0 || !streamsWork())) {
+                return isLocal && Elevator.sorts(operation) ? elevator.next(entry, waiting, nowNanos) : entry;
+            }
+        }
+        return null;
+    }
+
+    private boolean mayDirty(DeviceOperation write, boolean flushWaits) {
+        // Small writes need a bound too, because a program can make a stream of them.
+        return write.priority() == IoPriority.INTERACTIVE ? !hasDirtyWindows(2)
+                : !flushWaits && !hasDirtyWindows(1) && inFlight(write).calls < CALLS_MAX;
+    }
+
+    private boolean mayTransfer(DeviceOperation operation) {
+        return switch (operation.priority()) {
+            case INTERACTIVE -> true;
+            case STREAM -> streams.calls < 2 || (streams.calls < CALLS_MAX
+                    && streams.bytes <= windowBytes() / (isLocal && round == null ? WINDOW_PER_SORTED_READS : 1));
+            case BACKGROUND -> background.calls < CALLS_MAX && background.bytes <= windowBytes();
+        };
+    }
+
+    private boolean streamsWork() {
+        return streams.calls > 0 || (round != null && round.writes.hasStream) || (dirty.hasStream && isRoundDue());
+    }
+
+    private boolean isCached(DeviceOperation operation) {
+        return isLocal && operation instanceof DeviceOperation.Write;
+    }
+
+    private InFlight inFlight(DeviceOperation operation) {
+        return operation.priority() == IoPriority.STREAM ? streams : background;
+    }
+
+    private long windowBytes() {
+        return bytes.within(sliceNanos);
+    }
+
+    /// A hard disk needs as long for a hundred scattered blocks as for a hundred megabytes.
+    private boolean hasDirtyWindows(int count) {
+        return dirty.bytes >= count * windowBytes() || dirty.regions.size() >= count * seeks.within(sliceNanos);
+    }
+
+    private boolean isRoundDue() {
+        return dirty.bytes >= Math.max(WINDOW_BYTES_MIN, windowBytes() / WINDOW_PER_ROUND_MIN) || hasDirtyWindows(1);
+    }
+
+    boolean wantsWriteBack() {
+        return round == null && flushes == 0 && isRoundDue();
+    }
+
+    void started(Entry entry, long nowNanos) {
+        var operation = entry.call().operation();
+        if (operation.priority() == IoPriority.STREAM) {
+            creditBytes = Math.min(windowBytes(), creditBytes + operation.bytes() / STREAM_BYTES_PER_BACKGROUND_BYTE);
+        } else if (operation.priority() == IoPriority.BACKGROUND && creditBytes > 0) {
+            creditBytes -= operation.bytes();
+        }
+        if (operation.priority() != IoPriority.INTERACTIVE) {
+            inFlight(operation).calls++;
+            if (!isCached(operation)) {
+                inFlight(operation).bytes += operation.bytes();
+                bytes.began(nowNanos);
+            }
+        }
+        if (isLocal && operation instanceof DeviceOperation.Write write) {
+            dirty.bytes += write.bytes();
+            dirty.regions.add(write.byteOffset() / REGION_BYTES);
+            dirty.hasStream |= write.priority() == IoPriority.STREAM;
+        }
+        if (emptiesCache(operation)) {
+            if (flushes++ == 0 && dirty.bytes > 0 && dirty.bytes < Disk.STREAM_READ_BYTES && dirty.regions.size() == 1
+                    && streams.calls + background.calls == 0) {
+                probe = entry;
+            }
+            if (round == null && isRoundDue()) {
+                round = new Round(entry, dirty);
+                bytes.began(nowNanos);
+                seeks.began(nowNanos);
+            }
+            dirty = new Dirty();
+        }
+    }
+
+    private boolean emptiesCache(DeviceOperation operation) {
+        return isLocal && (operation.flushes() || operation instanceof DeviceOperation.StartWriteBack);
+    }
+
+    void ended(Entry entry, long tookNanos, long nowNanos) {
+        var operation = entry.call().operation();
+        if (operation.priority() != IoPriority.INTERACTIVE) {
+            inFlight(operation).calls--;
+            if (!isCached(operation)) {
+                inFlight(operation).bytes -= operation.bytes();
+                // A read at more than 1 GB/s has probably come from the page cache.
+                if (isLocal && operation.bytes() > tookNanos) {
+                    bytes.cancelled();
+                } else {
+                    bytes.ended(operation.bytes(), nowNanos);
+                }
+            }
+        }
+        if (emptiesCache(operation)) {
+            flushes--;
+        }
+        if (entry.equals(probe)) {
+            probe = null;
+            // The quickest one counts, because a flush may also wait for other work.
+            long longerNanos = Math.min(SLICE_NANOS_MAX, sliceNanos + sliceNanos / SLICE_PER_FLUSH);
+            sliceNanos = Math.clamp(SLICE_PER_FLUSH * tookNanos, SLICE_NANOS, longerNanos);
+        }
+        if (round != null && round.entry.equals(entry)) {
+            bytes.ended(round.writes.bytes, nowNanos);
+            seeks.ended(round.writes.regions.size(), nowNanos);
+            round = null;
+        }
+    }
+}

@@ -1,0 +1,256 @@
+package dev.cairn.block;
+
+import static dev.cairn.block.IoPriority.BACKGROUND;
+import static dev.cairn.block.IoPriority.INTERACTIVE;
+import static dev.cairn.block.IoPriority.STREAM;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.lang.foreign.MemorySegment;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashSet;
+import java.util.List;
+import java.util.PriorityQueue;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.function.LongFunction;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.RepetitionInfo;
+
+/// Programs that never rest use a device that serves in order. The seed chooses the device's speed, and the calls' sizes and depth.
+class IoSchedulerTest {
+    private static final int SEEDS = 8;
+    private static final long MILLISECOND = 1_000_000;
+    private static final long MEASURED_NANOS = 10_000 * MILLISECOND;
+    private static final MemorySegment MEMORY = MemorySegment.ofArray(new byte[1 << 20]);
+    private static final MemorySegment BLOCK = MEMORY.asSlice(0, 4096);
+
+    private record Event(long atNanos, long nr, Runnable action) {}
+
+    private final PriorityQueue<Event> events = new PriorityQueue<>(Comparator.comparingLong(Event::atNanos).thenComparing(Event::nr));
+    private final List<Program> programs = new ArrayList<>();
+    private final Set<Long> dirtyTracks = new HashSet<>();
+    private DeviceQueue queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
+    private boolean isLink;
+    private SplittableRandom random;
+    private MemorySegment piece;
+    private long nanosPerByte;
+    private long flushNanos = 2 * MILLISECOND;
+    private long eventCount;
+    private long nowNanos;
+    private long busyUntilNanos;
+    private long dirtyBytes;
+    private long headTrack;
+
+    private final class Program {
+        private final LongFunction<DeviceOperation> calls;
+        private final long pauseNanosMax;
+        private long count;
+        long bytes;
+        long longestMillis;
+
+        Program(int depth, long pauseNanosMax, LongFunction<DeviceOperation> calls) {
+            this.calls = calls;
+            this.pauseNanosMax = pauseNanosMax;
+            programs.add(this);
+            for (int i = 0; i < depth; i++) {
+                next();
+            }
+        }
+
+        private void next() {
+            var operation = calls.apply(count++);
+            long beganNanos = nowNanos;
+            submit(operation, () -> {
+                bytes += operation.bytes();
+                longestMillis = Math.max(longestMillis, (nowNanos - beganNanos) / MILLISECOND);
+                at(nowNanos + random.nextLong(pauseNanosMax), this::next);
+            });
+        }
+
+        double shareOfDevice() {
+            return (double) (bytes * nanosPerByte) / (double) MEASURED_NANOS;
+        }
+    }
+
+    @BeforeEach
+    void chooseDevice(RepetitionInfo run) {
+        random = new SplittableRandom(run.getCurrentRepetition());
+        nanosPerByte = random.nextLong(4, 30);
+        piece = MEMORY.asSlice(0, MEMORY.byteSize() >> random.nextInt(3));
+    }
+
+    private void at(long nanos, Runnable action) {
+        events.add(new Event(nanos, eventCount++, action));
+    }
+
+    private long endNanos(DeviceOperation operation) {
+        long workNanos = operation.bytes() * nanosPerByte;
+        if (!isLink && operation instanceof DeviceOperation.Write write) {
+            dirtyBytes += write.bytes();
+            dirtyTracks.add(write.byteOffset() >> 32);
+            if (!write.durable()) {
+                return nowNanos + MILLISECOND / 10;
+            }
+        }
+        if (operation instanceof DeviceOperation.Read read && read.byteOffset() >> 32 != headTrack) {
+            headTrack = read.byteOffset() >> 32;
+            workNanos += 8 * MILLISECOND;
+        }
+        if (operation.flushes() || operation instanceof DeviceOperation.StartWriteBack) {
+            workNanos = dirtyBytes * nanosPerByte + dirtyTracks.size() * 4L * MILLISECOND + flushNanos;
+            dirtyBytes = 0;
+            dirtyTracks.clear();
+        }
+        busyUntilNanos = Math.max(busyUntilNanos, nowNanos) + workNanos;
+        return busyUntilNanos;
+    }
+
+    private void submit(DeviceOperation operation, Runnable then) {
+        var call = new DeviceCall(new DeviceUser(1, 1), operation, Duration.ZERO);
+        long sinceNanos = nowNanos;
+        queue.submit(new DeviceQueue.Entry() {
+            @Override
+            public DeviceCall call() {
+                return call;
+            }
+
+            @Override
+            public long sinceNanos() {
+                return sinceNanos;
+            }
+
+            @Override
+            public void start() {
+                at(endNanos(operation), () -> {
+                    queue.ended(this, null, nowNanos);
+                    if (queue.wantsWriteBack()) {
+                        submit(new DeviceOperation.StartWriteBack(), () -> {});
+                    }
+                    then.run();
+                });
+            }
+
+            @Override
+            public void fail(DeviceException why) {
+                throw new AssertionError(why);
+            }
+        });
+    }
+
+    private void run(long nanos) {
+        for (long endNanos = nowNanos + nanos; nowNanos < endNanos; ) {
+            var event = events.remove();
+            nowNanos = event.atNanos;
+            event.action.run();
+        }
+    }
+
+    private void measure() {
+        run(MEASURED_NANOS / 2);
+        for (var program : programs) {
+            program.bytes = 0;
+            program.longestMillis = 0;
+        }
+        run(MEASURED_NANOS);
+        assertThat(programs).as("no program starves").allMatch(program -> program.bytes > 0);
+    }
+
+    private Program writer(IoPriority priority) {
+        return new Program(random.nextInt(4, 40), MILLISECOND,
+                nr -> new DeviceOperation.Write(nr * piece.byteSize(), piece, false, priority));
+    }
+
+    private Program reader(IoPriority priority) {
+        return new Program(random.nextInt(16, 80), MILLISECOND, _ -> new DeviceOperation.Read(0, piece, false, priority));
+    }
+
+    private Program smallReads() {
+        return new Program(1, 500 * MILLISECOND, _ -> new DeviceOperation.Read(0, BLOCK, false));
+    }
+
+    private Program fsyncs(int depth, long pauseMillisMax) {
+        return new Program(depth, pauseMillisMax * MILLISECOND, _ -> new DeviceOperation.Write(0, BLOCK, true));
+    }
+
+    @RepeatedTest(SEEDS)
+    void a_stream_keeps_its_speed_and_small_calls_wait_briefly_also_when_the_disk_has_become_slower() {
+        var stream = writer(STREAM);
+        var reads = smallReads();
+        var fsyncs = fsyncs(1, 500);
+        for (long speed : List.of(4L, nanosPerByte)) {
+            nanosPerByte = speed;
+            measure();
+            assertThat(stream.shareOfDevice()).isGreaterThan(0.9);
+            assertThat(reads.longestMillis).isLessThan(120);
+            assertThat(fsyncs.longestMillis).isLessThan(240);
+        }
+    }
+
+    @RepeatedTest(SEEDS)
+    void scattered_writes_are_bounded_by_their_seeks() {
+        var scattered = new Program(8, MILLISECOND, nr -> new DeviceOperation.Write(nr << 32, BLOCK, false, INTERACTIVE));
+        var fsyncs = fsyncs(1, 500);
+        writer(STREAM);
+        measure();
+        assertThat(fsyncs.longestMillis).isLessThan(450);
+        assertThat(scattered.longestMillis).isLessThan(450);
+    }
+
+    @RepeatedTest(SEEDS)
+    void background_work_has_an_idle_disk_for_itself_and_a_fifth_beside_a_stream() {
+        var background = random.nextBoolean() ? reader(BACKGROUND) : writer(BACKGROUND);
+        var reads = smallReads();
+        measure();
+        assertThat(background.shareOfDevice()).isGreaterThan(0.9);
+
+        var stream = random.nextBoolean() ? reader(STREAM) : writer(STREAM);
+        measure();
+        assertThat(background.shareOfDevice()).isBetween(0.15, 0.25);
+        assertThat(stream.shareOfDevice()).isGreaterThan(0.7);
+        assertThat(reads.longestMillis).isLessThan(160);
+    }
+
+    @RepeatedTest(SEEDS)
+    void readers_writers_scrubs_and_endless_fsyncs_all_get_on() {
+        var bulk = List.of(reader(STREAM), writer(STREAM), reader(BACKGROUND));
+        var fsyncs = fsyncs(4, 1);
+        measure();
+        assertThat(bulk).allSatisfy(program -> assertThat(program.shareOfDevice()).isGreaterThan(0.08));
+        assertThat(fsyncs.longestMillis).isLessThan(600);
+    }
+
+    @RepeatedTest(SEEDS)
+    void a_disk_with_slow_flushes_keeps_its_speed() {
+        flushNanos = 50 * MILLISECOND;
+        fsyncs(1, 200);
+        measure();
+        var stream = writer(STREAM);
+        measure();
+        assertThat(stream.shareOfDevice()).isGreaterThan(0.8);
+    }
+
+    @RepeatedTest(SEEDS)
+    void the_interleaved_reads_of_four_streams_cost_few_seeks() {
+        var fragment = MEMORY.asSlice(0, 128 << 10);
+        for (long start : List.of(1L << 32, 2L << 32, 3L << 32, 4L << 32)) {
+            new Program(16, 20 * MILLISECOND, nr -> new DeviceOperation.Read(start + nr * fragment.byteSize(), fragment, false, STREAM));
+        }
+        measure();
+        assertThat(programs.stream().mapToDouble(Program::shareOfDevice).sum()).isGreaterThan(0.6);
+        assertThat(programs).allSatisfy(program -> assertThat(program.longestMillis).isLessThan(1500));
+    }
+
+    @RepeatedTest(SEEDS)
+    void a_link_stays_full_and_short() {
+        isLink = true;
+        queue = new DeviceQueue("link", 4096, Long.MAX_VALUE, false);
+        var stream = random.nextBoolean() ? reader(STREAM) : writer(STREAM);
+        var reads = smallReads();
+        measure();
+        assertThat(stream.shareOfDevice()).isGreaterThan(0.95);
+        assertThat(reads.longestMillis).isLessThan(160);
+    }
+}
