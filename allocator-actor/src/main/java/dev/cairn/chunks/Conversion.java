@@ -28,7 +28,7 @@ final class Conversion {
     private final List<Piece> pieces;
     private final Predicate<Chunk> isRegular;
     private final List<Piece> pending;
-    /// Those of a former code come first. Among equals the highest address does.
+    /// Metadata beyond its share comes first, and then data of a former code. Among equals the highest address does.
     private final List<Piece> spares;
     /// The room that the new code cannot use, because some machines or disks are too large for the others.
     private final long idleUnits;
@@ -41,8 +41,9 @@ final class Conversion {
         pieces = all.stream().filter(piece -> piece.chunk.space() == Role.DATA).toList();
         pending = pieces.stream().filter(piece -> piece.chunk.hasOtherCodeThan(layout.k()) && !piece.changed
                 && piece.chunk.leaving().isEmpty() && piece.chunk.copies().stream().noneMatch(copy -> copy.k() == layout.k())).toList();
-        spares = pieces.reversed().stream().filter(piece -> piece.spare && !piece.changed)
-                .sorted(Comparator.comparing(piece -> !piece.chunk.hasOtherCodeThan(layout.k()))).toList();
+        spares = all.reversed().stream().filter(piece -> piece.spare && !piece.changed)
+                .sorted(Comparator.<Piece, Role>comparing(piece -> piece.chunk.space())
+                        .thenComparing(piece -> !piece.chunk.hasOtherCodeThan(layout.k()))).toList();
         idleUnits = Layout.total(room.measure(domain -> domain.sizeUnits)) - placeableUnits(domain -> domain.sizeUnits);
     }
 
@@ -63,7 +64,8 @@ final class Conversion {
             draft.growData(Domain::projectedUnits);
             return true;
         }
-        long gapUnits = (freeBytes - spares.stream().mapToLong(piece -> piece.chunk.bytes()).sum()) / Room.UNIT_BYTES;
+        long gapUnits = (freeBytes - spares.stream().filter(piece -> piece.chunk.space() == Role.DATA)
+                .mapToLong(piece -> piece.chunk.bytes()).sum()) / Room.UNIT_BYTES;
         long availableUnits = usefulUnits(domain -> domain.freeUnits)
                 + spares.stream().mapToLong(piece -> Room.units(piece.chunk, piece.chunk.copies())).sum();
         long busyUnits = Layout.total(room.measure(domain -> domain.comingUnits));

@@ -188,7 +188,9 @@ final class WindowReader {
             case OfFile(var file, long first, var sums, boolean leads) -> {
                 boolean matches = bytes != null && Scrubbing.matches(bytes, sums);
                 var all = new Extent(first, sums.length);
-                var suspects = bytes == null || (leads && Scrubbing.lacksAny(sums)) ? List.of(all)
+                // Parity needs checksums, so the verification of a conversion adds them too.
+                boolean adds = leads || (piece.copy().isFragment() && window.snapshotNr == 0);
+                var suspects = bytes == null || (adds && Scrubbing.lacksAny(sums)) ? List.of(all)
                         : matches && differing.isEmpty() ? List.<Extent>of() : mismatches(first, bytes, sums, differing);
                 suspects.forEach(bad -> result.addSuspects(file.suspect(bad.start(), bad.count()).setSnapshot(window.snapshotNr)));
                 if (leads) {

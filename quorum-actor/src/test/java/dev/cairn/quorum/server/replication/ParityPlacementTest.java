@@ -10,8 +10,10 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.chunks.ChunkAudit;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Spread;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
@@ -20,6 +22,7 @@ import java.util.List;
 import java.util.Random;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -29,6 +32,7 @@ class ParityPlacementTest {
     private static final long TB = 1_000_000_000_000L;
 
     private PlacedVolume volume;
+    private Runnable repair = () -> volume.runJobs();
 
     /// @param machines a letter for each disk
     private void make(String machines, long diskBytes, String form) {
@@ -71,13 +75,15 @@ class ParityPlacementTest {
         var outlook = reply.getCopiesReport().getOutlook();
         for (int tick = 0; volume.report().hasUnconvertedBytes(); tick++) {
             assertThat(tick).as("ticks of the conversion").isLessThan(400);
-            volume.tick();
+            for (int i = 0; i <= volume.map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK; i++) {
+                volume.tick();
+            }
             var report = volume.report();
             assertThat(report.getFewestDisks()).isGreaterThanOrEqualTo(Math.min(before.getFewestDisks(), outlook.getFewestDisks()));
             assertThat(report.getFewestMachines())
                     .isGreaterThanOrEqualTo(Math.min(before.getFewestMachines(), outlook.getFewestMachines()));
             assertThat(freeBlocks()).isPositive();
-            volume.runJobs();
+            repair.run();
         }
         volume.settle();
         assertFatal(outlook.getFewestMachines(), outlook.getFewestDisks());
@@ -101,9 +107,22 @@ class ParityPlacementTest {
         make(machines, DISK, from);
         volume.fill(0.99);
         convert(to);
-        // The metadata has grown with the volume.
+        // The metadata has grown with the volume, and so small a share does not shrink.
         machines.chars().distinct().forEach(machine -> volume.add(Character.toString(machine), DISK / 2));
         convert(from);
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
+    void the_large_site_is_converted_at_99_percent() {
+        make("aaaaaabbbbbbcccccc", 16 * TB, "2");
+        volume.fill(0.99);
+        // This stands for three million jobs.
+        repair = () -> volume.maps.change(volume.draft, ChunkMapDelta.newBuilder().addAllCleared(volume.map.missing().entrySet().stream()
+                .map(missing -> ChunkMap.message(missing.getKey(), missing.getValue().toList())).toList()));
+        convert("4+2");
+        assertThat(Math.round((double) volume.totalBytes(Role.DATA) / TB)).isEqualTo(189);
+        assertThat(volume.map.chunkCount()).isLessThan(15_000);
     }
 
     @Test
