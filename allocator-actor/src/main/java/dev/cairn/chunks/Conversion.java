@@ -21,6 +21,8 @@ import org.jspecify.annotations.NullMarked;
 final class Conversion {
     /// A round begins when the last one holds less than this part of the free room, so an unreadable chunk stops no other one.
     private static final int STRAGGLERS_PART = 8;
+    /// More and smaller rounds would cut the map into crumbs. A conversion that makes room needs no limit, because its rounds grow.
+    private static final int ROUNDS_MAX = 256;
 
     private final StepDraft draft;
     private final Room room;
@@ -57,6 +59,10 @@ final class Conversion {
         return Math.max(placeableUnits(units), Layout.total(room.measure(units)) - idleUnits);
     }
 
+    private static long units(List<Piece> pieces) {
+        return pieces.stream().mapToLong(piece -> Room.units(piece.chunk, piece.chunk.copies())).sum();
+    }
+
     /// @param freeBytes of data, in the whole volume
     /// @return false when the conversion stands still for lack of room
     boolean advance(long freeBytes) {
@@ -66,26 +72,29 @@ final class Conversion {
         }
         long gapUnits = (freeBytes - spares.stream().filter(piece -> piece.chunk.space() == Role.DATA)
                 .mapToLong(piece -> piece.chunk.bytes()).sum()) / Room.UNIT_BYTES;
-        long availableUnits = usefulUnits(domain -> domain.freeUnits)
-                + spares.stream().mapToLong(piece -> Room.units(piece.chunk, piece.chunk.copies())).sum();
+        long availableUnits = usefulUnits(domain -> domain.freeUnits) + units(spares);
         long busyUnits = Layout.total(room.measure(domain -> domain.comingUnits));
         long roundUnits = Math.min(availableUnits, (availableUnits + gapUnits - busyUnits) / 2);
         if (busyUnits * STRAGGLERS_PART > availableUnits) {
             return true;
         }
+        long neededUnits = pending.stream().mapToLong(piece -> Room.units(piece.chunk, layout.k())).sum() * layout.copies();
+        if (roundUnits < neededUnits / ROUNDS_MAX && neededUnits >= units(pending) - units(pending) / 16) {
+            draft.growData(Domain::projectedUnits);
+            return busyUnits > 0;
+        }
         if (pending.stream().anyMatch(piece -> piece.spare)) {
             // Writers soon get the new code, in chunks of its own length.
             draft.growData(domain -> domain.freeUnits);
         }
-        if (!draft.isFull() && !reclaim(roundUnits) && !evenOut() && beginRound(roundUnits)) {
+        if (!draft.isFull() && !reclaim(roundUnits, neededUnits) && !evenOut() && beginRound(roundUnits)) {
             draft.growData(domain -> domain.freeUnits);
         }
         return busyUnits > 0 || !draft.changed.isEmpty();
     }
 
     /// Has spare pieces give up their places for the next step, and returns whether any did.
-    private boolean reclaim(long roundUnits) {
-        long neededUnits = pending.stream().mapToLong(piece -> Room.units(piece.chunk, layout.k())).sum() * layout.copies();
+    private boolean reclaim(long roundUnits, long neededUnits) {
         long lackingUnits = roundUnits - usefulUnits(domain -> domain.freeUnits);
         if (lackingUnits <= roundUnits / 4 || placeableUnits(domain -> domain.freeUnits) >= neededUnits) {
             return false;

@@ -101,6 +101,9 @@ public final class PlacementDesk {
         unfinished = step.unfinished();
         lacksRoom = step.lacksRoom();
         rebuildShortfallBytes = step.rebuildShortfallBytes();
+        if (step.conversionWait() != conversionWait && step.conversionWait() == CopiesReport.ConversionWait.FOR_ROOM) {
+            draft.askBack(0, false, true);
+        }
         conversionWait = step.conversionWait();
         plannedFor = step.isEmpty() ? situation : List.of();
         if (!step.isEmpty()) {

@@ -102,7 +102,14 @@ class ParityPlacementTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"aaaaaa, 2, 4+2", "aabbcc, 2, 4+2", "aaabbb, 2, 4+2", "abc, 2, 2+1", "aaabbbccc, 3, 4+3", "aaaaaaaaaa, 4+2, 8+2"})
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
+    @CsvSource({"aaaaaa, 2, 4+2", "aaabbb, 2, 4+2", "aaabbbccc, 3, 4+3", "aaaaaaaaaa, 4+2, 8+2"})
+    void further_forms_are_converted_at_99_percent_and_back(String machines, String from, String to) {
+        a_volume_is_converted_at_99_percent_and_back(machines, from, to);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"aabbcc, 2, 4+2", "abc, 2, 2+1"})
     void a_volume_is_converted_at_99_percent_and_back(String machines, String from, String to) {
         make(machines, DISK, from);
         volume.fill(0.99);
@@ -210,8 +217,9 @@ class ParityPlacementTest {
         assertThat(volume.totalBytes(Role.DATA)).isCloseTo(total, withinPercentage(3));
     }
 
+    /// Seed 21 converts 2+1 to 4+2 with next to no room.
     static LongStream seeds() {
-        return LongStream.range(0, Long.getLong("cairn.placement.seeds", 4));
+        return LongStream.concat(LongStream.range(0, Long.getLong("cairn.placement.seeds", 2)), LongStream.of(21));
     }
 
     @ParameterizedTest
