@@ -106,8 +106,10 @@ final class AdminQueries {
             var part = row.toBuilder().setLogical(row.getLogical() + blocks.start() - row.getPhysical()).setPhysical(blocks.start())
                     .setCount(blocks.count());
             for (var copy : chunk.copies()) {
-                part.getPlacesBuilder().addCopiesBuilder().setDevice(copy.device()).setNode(map.device(copy.device()).getNodeId())
+                var place = part.getPlacesBuilder().addCopiesBuilder().setDevice(copy.device())
+                        .setNode(map.device(copy.device()).getNodeId())
                         .setByteOffset(copy.byteOffset(blocks.start())).setCurrent(map.isIn(copy) && !map.missesAny(copy, blocks));
+                if (copy.isFragment()) place.getFragmentBuilder().setK(copy.k()).setIndex(copy.index());
             }
             return part.build();
         }).toList();

@@ -15,7 +15,7 @@ import picocli.CommandLine.Parameters;
             "as zeros), O for offline (the contents are in the archive), L for the file's last extent. A gap between lines is",
             "a hole.", "",
             "In a cluster, physical is an address of the volume, and each copy follows as DEVICE:BYTE_OFFSET. A question mark means that",
-            "its device is out or has yet to get the blocks."})
+            "its device is out or has yet to get the blocks. With parity, #N is the number of the fragment."})
 final class FiemapCommand extends VolumeCommand.Printing {
     private static final String ROW = "%-6s %16s %16s %12s  %s";
 
@@ -45,7 +45,8 @@ final class FiemapCommand extends VolumeCommand.Printing {
 
     private static String copies(MapExtentsReply.Row row) {
         return row.getPlaces().getCopiesList().stream()
-                .map(copy -> "  %d:%d%s".formatted(copy.getDevice(), copy.getByteOffset(), copy.getCurrent() ? "" : "?"))
+                .map(copy -> "  %d:%d%s%s".formatted(copy.getDevice(), copy.getByteOffset(),
+                        copy.hasFragment() ? "#" + copy.getFragment().getIndex() : "", copy.getCurrent() ? "" : "?"))
                 .collect(Collectors.joining());
     }
 
