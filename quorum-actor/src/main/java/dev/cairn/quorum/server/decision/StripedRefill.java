@@ -24,12 +24,15 @@ final class StripedRefill {
     private static final int SLICES = 32;
 
     private final ExtentSet free;
+    /// With parity, each disk gets only a k-th of a stripe.
+    private final long stripeBlocks;
     /// The blocks of chunks that have a free stripe, by their devices.
     private final Map<List<Integer>, Deque<Extent>> ranges = new LinkedHashMap<>();
     private final Map<Integer, Long> heldBlocks = new HashMap<>();
 
     StripedRefill(ChunkMap map, Predicate<Chunk> wanted, ExtentSet free, ExtentSet share) {
         this.free = free;
+        stripeBlocks = (long) Stripes.BLOCKS * Math.max(1, map.policy().getDataK());
         for (var held = share.firstFit(Stripes.BLOCKS, 0); held != null; held = share.firstFit(Stripes.BLOCKS, held.end())) {
             map.chunks(Role.DATA, held).forEach(part -> hold(devices(part), part.blocks().count()));
         }
@@ -57,7 +60,7 @@ final class StripedRefill {
 
     /// Up to `count` blocks.
     List<Extent> choose(long count, int extentsMax) {
-        long sliceBlocks = Math.ceilDiv(count, (long) SLICES * Stripes.BLOCKS) * Stripes.BLOCKS;
+        long sliceBlocks = Math.ceilDiv(count, SLICES * stripeBlocks) * stripeBlocks;
         var found = new ExtentSet();
         while (found.blocks() < count && found.extents() < extentsMax && !ranges.isEmpty()) {
             var devices = Collections.min(ranges.keySet(), Comparator.comparingLong(this::load));
