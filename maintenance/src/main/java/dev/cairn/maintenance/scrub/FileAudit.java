@@ -11,7 +11,6 @@ import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.SoundBlocks;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.ReadTx;
 import java.security.MessageDigest;
 import java.util.HexFormat;
 import java.util.LinkedHashMap;
@@ -81,9 +80,11 @@ final class FileAudit {
     /// Lost metadata where the note would lie is no damage of this file.
     void note(FileVersion file, boolean sound) {
         try {
-            if (live.get(ReadTx::format) >= Formats.V4) {
-                live.tryChange(tx -> ScrubNote.record(tx, file.ino(), file.dataVersion(), sound, Time.now()));
-            }
+            live.tryChange(tx -> {
+                if (tx.format() >= Formats.V4) {
+                    ScrubNote.record(tx, file.ino(), file.dataVersion(), sound, Time.now());
+                }
+            });
         } catch (Errno.Failure e) {
             live.requireWorking();
             LOG.warn("inode {}: cannot record the scrub's result ({})", file.ino(), e.errno());
