@@ -69,6 +69,15 @@ public final class OwnedCluster implements AutoCloseable {
             return out.replaceAll("(?s).*--join (\\S+).*", "$1");
         }
 
+        /// Makes a volume with 4+2 on six new disks.
+        public void foundWithParity(long diskBytes) throws IOException {
+            var options = new ArrayList<Object>(List.of("--data", "4+2"));
+            for (int i = 0; i < 6; i++) {
+                options.addAll(List.of("--device", disk("disk" + i, diskBytes)));
+            }
+            found(options.toArray());
+        }
+
         public TestVolume.Ran join(String token, Object... options) {
             return up(Stream.concat(Stream.of("--join", token, "--listen", listen), Stream.of(options)).toArray());
         }

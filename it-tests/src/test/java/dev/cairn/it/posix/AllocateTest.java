@@ -199,7 +199,7 @@ class AllocateTest extends PosixTest {
     private long atRest() {
         var last = new AtomicLong(-1);
         return org.awaitility.Awaitility.await("free space that stays the same").pollInSameThread()
-                .during(Duration.ofMillis(Boolean.getBoolean("cairn.posix.cluster") ? 4000 : 500)).atMost(Duration.ofMinutes(2))
+                .during(Duration.ofMillis(VolumeUnderTest.ownsDisks() ? 4000 : 500)).atMost(Duration.ofMinutes(2))
                 .until(this::settled, now -> Math.abs(now - last.getAndSet(now)) < 1 << 20);
     }
 

@@ -69,7 +69,7 @@ abstract class PosixTest {
     /// A lock is taken that a closed file had. Where the server keeps the locks, close(2) does not wait for their end:
     /// docs/reference/posix.md.
     static void okAfterClose(LongSupplier attempt) {
-        ok(Boolean.getBoolean("cairn.posix.cluster")
+        ok(VolumeUnderTest.ownsDisks()
                 ? Awaitility.await().pollInSameThread().until(attempt::getAsLong, result -> result != -EAGAIN) : attempt.getAsLong());
     }
 

@@ -13,7 +13,7 @@ import org.junit.jupiter.api.extension.ExtensionContext.Namespace;
 
 /// The directory that the tests of this package work in: `-Dcairn.posix.dir`, or else the mount of one Cairn volume,
 /// started when the first test asks and removed when the whole run is over. With `-Dcairn.posix.cluster` that volume is a cluster of
-/// three machines with copies, and the tests use a machine that has joined it.
+/// three machines with copies, and the tests use a machine that has joined it. With `-Dcairn.posix.parity` it is one machine with 4+2.
 final class VolumeUnderTest implements BeforeAllCallback {
     /// The million names of the long form are some 300 MiB.
     private static final String META_SIZE = System.getProperty("cairn.long") == null ? "256M" : "2G";
@@ -45,11 +45,16 @@ final class VolumeUnderTest implements BeforeAllCallback {
             try {
                 var machines = new OwnedCluster();
                 try {
-                    Object[] sizes = {"--meta-size", META_SIZE, "--data-size", "1G"};
-                    Machine first = machines.machine("a"), tested = machines.machine("c");
-                    machines.machine("b").join(first.found(sizes), sizes).orFail();
-                    tested.join(first.invite(), sizes).orFail();
-                    tested.awaitSurvivesOneMachine();
+                    var tested = machines.machine("c");
+                    if (Boolean.getBoolean("cairn.posix.parity")) {
+                        tested.foundWithParity(512 << 20);
+                    } else {
+                        Object[] sizes = {"--meta-size", META_SIZE, "--data-size", "1G"};
+                        var first = machines.machine("a");
+                        machines.machine("b").join(first.found(sizes), sizes).orFail();
+                        tested.join(first.invite(), sizes).orFail();
+                        tested.awaitSurvivesOneMachine();
+                    }
                     PosixTest.ok(Posix.SELF.chmod(machines.scratch.dir.toString(), 0711));
                     return new Cluster(machines, tested);
                 } catch (Throwable e) {
@@ -80,6 +85,10 @@ final class VolumeUnderTest implements BeforeAllCallback {
         else Files.writeString(Path.of("/proc/sys/vm/drop_caches"), "3");
     }
 
+    static boolean ownsDisks() {
+        return Boolean.getBoolean("cairn.posix.cluster") || Boolean.getBoolean("cairn.posix.parity");
+    }
+
     static String directory() {
         return directory;
     }
@@ -101,7 +110,7 @@ final class VolumeUnderTest implements BeforeAllCallback {
         directory = System.getProperty("cairn.posix.dir");
         if (directory != null) return;
         var store = context.getRoot().getStore(Namespace.create(VolumeUnderTest.class));
-        if (Boolean.getBoolean("cairn.posix.cluster")) {
+        if (ownsDisks()) {
             directory = store.getOrComputeIfAbsent("cluster", _ -> Cluster.now(), Cluster.class).tested().mount.toString();
             return;
         }

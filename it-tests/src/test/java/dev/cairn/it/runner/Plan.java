@@ -133,6 +133,10 @@ final class Plan {
                 // In a cluster the kernel's caches end with the lease, so the counts of requests depend on timing.
                 pass("posix-cluster", Kind.CLUSTER, classes, type -> sharesPosixVolume(type) && !type.isOneOf("RequestCountTest"),
                         "-Dcairn.posix.cluster=true", "-Dcairn.kernel=6.1", FEWER_NAMES),
+                // Parity changes only how contents are stored.
+                pass("posix-parity", Kind.ORDINARY, classes, type -> sharesPosixVolume(type)
+                        && type.isOneOf("AllocateTest", "DifferentialTest", "DirectIoTest", "LengthTest", "MapTest", "OpenTest"),
+                        "-Dcairn.posix.parity=true"),
                 pass("older-kernel", Kind.ORDINARY, classes, type -> type.isOneOf("CoherenceTest", "SharedViewsTest", "OfflineTest",
                         "RefusedWritesTest", "RemoteTruncateTest", "MappedTruncateTest", "LossTest"), "-Dcairn.kernel=6.1"));
     }

@@ -2,12 +2,14 @@ package dev.cairn.it.stress;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.chunks.ReedSolomon;
 import dev.cairn.it.OwnedCluster.Machine;
 import dev.cairn.it.TestVolume;
 import dev.cairn.it.posix.Linux;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.DiskScrub;
 import java.io.IOException;
+import java.lang.foreign.MemorySegment;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -16,12 +18,14 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /// Changes the machines, disks and copies of a cluster. Copies move in the background, beside the steps that follow.
 final class CopySteps {
     private static final int MIB = 1 << 20;
+    private static final Map<String, String> NEXT_FORM = Map.of("2", "2+1", "2+1", "3", "3", "2");
 
     private CopySteps() {}
 
@@ -31,18 +35,18 @@ final class CopySteps {
 
     /// Returns when all machines run and no copy moves. A step that harms a node or a disk begins with this.
     static void makeWhole(Run run) throws IOException {
-        if (!(run.nodes instanceof OwnedNodes nodes)) {
+        if (!(run.nodes instanceof OwnedNodes nodes) || !nodes.isCluster()) {
             return;
         }
         comeBack(run);
         Run.awaiting("all copies").untilAsserted(() -> {
             var copies = nodes.copies();
-            if (copies.getLacksRoom()) {
+            if (copies.getLacksRoom() || copies.getConversion().getWaitsFor().equals("room")) {
                 SpaceSteps.makeRoom(run);
             }
             assertThat(copies.getDevicesList()).extracting(ClusterDevice::getState).as("%s", copies).containsOnly("in");
-            assertThat(copies.getSurvivesMachines() == 1 && copies.getUnderprotectedBytes() == 0 && !copies.hasRepair())
-                    .as("at rest: %s", copies).isTrue();
+            assertThat(copies.getSurvivesMachines() == 1 && copies.getUnderprotectedBytes() == 0 && !copies.hasRepair()
+                    && !copies.hasConversion()).as("at rest: %s", copies).isTrue();
         });
         Run.awaiting("a scrub after the rebuild").untilAsserted(() -> {
             long latest = 0;
@@ -190,7 +194,7 @@ final class CopySteps {
 
     static void changeCopies(Run run) throws IOException {
         makeWhole(run);
-        int copies = nodes(run).copies().getDataCopies() == 2 ? 3 : 2;
+        var copies = NEXT_FORM.get(nodes(run).copies().getDataForm());
         int node = run.anyNode();
         run.note(copies);
         doneIfItFits(run, run.nodes.cairn(node, "copies", "--data", copies, run.nodes.mount(node)));
@@ -215,15 +219,17 @@ final class CopySteps {
         run.commit();
         var place = run.anyOf(run.nodes.places(path));
         run.note(place);
-        int at = run.random.nextInt(bytes.length);
+        var stored = new byte[bytes.length / place.k()];
+        ReedSolomon.encode(place.k(), place.index(), MemorySegment.ofArray(bytes), MemorySegment.ofArray(stored));
+        int at = run.random.nextInt(stored.length);
         try (var device = Descriptor.open(place.device(), Linux.O_RDWR)) {
-            Answers.same("the copy", device.read(place.byteOffset(), bytes.length), bytes);
-            device.writeAll(place.byteOffset() + at, new byte[] {(byte) (bytes[at] ^ (1 << run.random.nextInt(Byte.SIZE)))});
+            Answers.same("the copy", device.read(place.byteOffset(), stored.length), stored);
+            device.writeAll(place.byteOffset() + at, new byte[] {(byte) (stored[at] ^ (1 << run.random.nextInt(Byte.SIZE)))});
             // Each machine reads its own copy first.
             IntStream.range(0, run.nodes.count()).forEach(node ->
                     Answers.same("the file", Descriptor.readAll(run.side(node).resolve(name), Linux.O_DIRECT), bytes));
             Run.await("the healed copy", () -> !run.nodes.places(path).contains(place)
-                    || Arrays.equals(device.read(place.byteOffset(), bytes.length), bytes));
+                    || Arrays.equals(device.read(place.byteOffset(), stored.length), stored));
         }
         Run.unlink(path);
     }

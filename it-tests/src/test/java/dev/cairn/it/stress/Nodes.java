@@ -19,7 +19,12 @@ abstract sealed class Nodes implements AutoCloseable permits PairNodes, OwnedNod
     static final long DATA_BYTES = 256 << 20;
 
     /// Where one copy of a block is.
-    record Place(Path device, long byteOffset) {}
+    record Place(Path device, long byteOffset, int k, int index) {}
+
+    /// Whether several machines have disks of their own.
+    boolean isCluster() {
+        return false;
+    }
 
     /// Of those that run.
     abstract int count();

@@ -17,7 +17,7 @@ import java.util.List;
 import java.util.stream.Collectors;
 
 /// Three machines with disks of their own, as `cairn up --listen` and `--join` make them. One of them may be away.
-final class OwnedNodes extends Nodes {
+sealed class OwnedNodes extends Nodes permits ParityNode {
     /// Each machine has one disk of this size, and perhaps a smaller one.
     static final long DISK_BYTES = 512 << 20;
     private static final int MACHINES = 3;
@@ -32,6 +32,11 @@ final class OwnedNodes extends Nodes {
     private int namesGiven;
 
     OwnedNodes() throws IOException {}
+
+    @Override
+    boolean isCluster() {
+        return true;
+    }
 
     @Override
     int count() {
@@ -73,7 +78,7 @@ final class OwnedNodes extends Nodes {
         }
     }
 
-    private Machine newMachine() throws IOException {
+    Machine newMachine() throws IOException {
         return cluster.machine("m" + namesGiven++);
     }
 
@@ -110,7 +115,8 @@ final class OwnedNodes extends Nodes {
         var paths = copies().getDevicesList().stream().collect(Collectors.toMap(ClusterDevice::getNr, ClusterDevice::getPath));
         var request = AdminRequest.newBuilder().setMapExtents(MapExtents.newBuilder().setCopies(true)).build();
         return AdminIoctl.call(file, request).getMapExtents().getRows(0).getPlaces().getCopiesList().stream()
-                .map(copy -> new Place(Path.of(paths.get(copy.getDevice())), copy.getByteOffset())).toList();
+                .map(copy -> new Place(Path.of(paths.get(copy.getDevice())), copy.getByteOffset(),
+                        Math.max(1, copy.getFragment().getK()), copy.getFragment().getIndex())).toList();
     }
 
     @Override

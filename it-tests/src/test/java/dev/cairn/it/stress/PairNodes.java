@@ -70,7 +70,7 @@ final class PairNodes extends Nodes {
 
     @Override
     List<Place> places(Path file) throws IOException {
-        return List.of(new Place(dataDevice, ScrubSteps.extents(file).getFirst().getPhysical() * Run.BLOCK));
+        return List.of(new Place(dataDevice, ScrubSteps.extents(file).getFirst().getPhysical() * Run.BLOCK, 1, 0));
     }
 
     @Override

@@ -101,7 +101,7 @@ final class Steps {
     /// @param names separated by commas; a name after `-` is left out of all kinds; null: all kinds
     static List<Kind> named(String names, Nodes nodes) {
         boolean restarts = names != null || System.getProperty("cairn.long") != null;
-        var possible = all().stream().filter(kind -> nodes instanceof OwnedNodes || !OF_CLUSTER.contains(kind))
+        var possible = all().stream().filter(kind -> nodes.isCluster() || !OF_CLUSTER.contains(kind))
                 .filter(kind -> restarts || !RESTARTS.contains(kind)).toList();
         if (names == null) return possible;
         boolean without = names.startsWith("-");

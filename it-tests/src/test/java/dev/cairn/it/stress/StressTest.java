@@ -34,6 +34,11 @@ class StressTest {
     }
 
     @Test
+    void one_machine_with_parity() throws Exception {
+        play(ParityNode::new);
+    }
+
+    @Test
     void two_mounts() throws Exception {
         play(() -> new PairNodes(1, 1));
     }
@@ -48,7 +53,7 @@ class StressTest {
         var seeds = new SplittableRandom(SEED);
         try (var run = new Run(layout.call())) {
             var names = System.getProperty("cairn.kinds");
-            boolean brief = run.nodes instanceof OwnedNodes && !LONG && names == null && System.getProperty("cairn.rounds") == null;
+            boolean brief = run.nodes.isCluster() && !LONG && names == null && System.getProperty("cairn.rounds") == null;
             var kinds = brief ? Steps.shortOnCluster() : Steps.named(names, run.nodes);
             play(run, List.of(Steps.BEGIN), seeds);
             for (int round = 0; round < ROUNDS; round++) play(run, Steps.shuffled(kinds, seeds), seeds);

@@ -1,15 +1,17 @@
 #!/bin/bash
 # Makes a test volume as kill -9 leaves it, and the manifest of its files. Run it as root, once for each new format.
 #
-#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies]      writes NAME.tar.zst and NAME.manifest.gz beside this script
+#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity] writes NAME.tar.zst and NAME.manifest.gz beside this script
 #
 #   everything  one of everything; needs format 2 or later, and includes snapshots and recorded sums from format 3 on
 #   power-cut   a file whose synced contents are in the journal only; for format 1
 #   cluster     three quorum slots, each with loop devices of its own (format 1 may give up on one of the mounts)
 #   copies      three machines with a disk each, and a directory tier that is encrypted and compressed; needs format 4 or later
+#   parity      the same with two disks each, and 4+2; needs format 5 or later
 set -euo pipefail
 cairn=$(realpath "$1") name=$2 kind=${3:-everything} here=$(dirname "$(realpath "$0")")
-work=$(mktemp -d) loops=()
+work=$(mktemp -d) loops=() owned=false
+[[ ! $kind =~ copies|parity ]] || owned=true
 state=$work/$name mount=$work/m0
 mkdir "$work"/m{0,1,2}
 
@@ -30,13 +32,21 @@ if [ "$kind" = cluster ]; then
         "$cairn" mount -o "quorum_slot_nr=$slot,metadev_path=${loops[-2]},state=$state/state$slot" "${loops[-1]}" "$work/m$slot" &
     done
     wait
-elif [ "$kind" = copies ]; then
+elif $owned; then
     mkdir "$state"
     join=()
     for nr in 0 1 2; do
         "$cairn" up "${join[@]}" --listen "127.0.44.$((nr + 1)):23440" --state "$state/state$nr" --data-size 256M "$work/m$nr"
+        if [ "$kind" = parity ]; then
+            truncate -s 256M "$state/state$nr/disk2.img"
+            "$cairn" device add "$state/state$nr/disk2.img" "$work/m$nr"
+        fi
         join=(--join "$("$cairn" invite "$mount")")
     done
+    if [ "$kind" = parity ]; then
+        "$cairn" copies --data 4+2 "$mount"
+        while [[ $("$cairn" copies "$mount") == *converting* ]]; do sleep 1; done
+    fi
     until [[ $("$cairn" status --state "$state/state0") == *'any one machine'* ]]; do sleep 1; done
 else
     "$cairn" up --state "$state" --meta-size 1G --data-size 1G "$mount"
@@ -72,7 +82,7 @@ if [ "$kind" = everything ]; then
     exec 3>orphan
     echo open >&3
     rm orphan
-elif [ "$kind" = copies ]; then
+elif $owned; then
     mkdir files
     for nr in $(seq 600); do printf '%4095s\n' "block $nr"; done >files/large
     echo small >"$work/m1/files/small"
@@ -91,7 +101,7 @@ echo synced | dd of=synced conv=fsync status=none
 "$here/manifest.py" . away | gzip -9n >"$here/$name.manifest.gz"
 block=$("$cairn" fiemap synced | awk 'NR == 2 { print $3 }')
 # The journal on a cluster's disks may be so many seconds behind.
-[ "$kind" != copies ] || sleep 10
+! $owned || sleep 10
 cd /
 trap - EXIT
 kill_nodes

@@ -1,7 +1,7 @@
 """What operators do with the volumes and nodes of earlier releases: scenarios.py LAUNCHER SCRATCH SCENARIO [ARGUMENT...]
 
 The caller limits the time, and ends the nodes and mounts below SCRATCH."""
-import concurrent.futures, contextlib, errno, fcntl, gzip, json, os, re, shutil, signal, stat, subprocess, sys, threading, time
+import concurrent.futures, contextlib, errno, fcntl, glob, gzip, json, os, re, shutil, signal, stat, subprocess, sys, threading, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 NEW = [sys.argv[1]]
@@ -31,8 +31,8 @@ def refused(words, *arguments):
     assert words in said, said
 
 
-def until(what, condition, pause=0.1):
-    end = time.monotonic() + 120
+def until(what, condition, pause=0.1, seconds=120):
+    end = time.monotonic() + seconds
     while not condition():
         assert time.monotonic() < end, 'waited in vain for ' + what
         time.sleep(pause)
@@ -321,10 +321,12 @@ def stored_copies(name):
 def stored_disks(name):
     """The disks of two machines bring the volume back without any state."""
     unpack(name, 'old')
-    for nr in (1, 2):
-        os.rename(f'old/state{nr}/disk.img', f'disk{nr}.img')
+    disks = []
+    for old in glob.glob('old/state[12]/disk*.img'):
+        disks.append(old.replace('/', '-'))
+        os.rename(old, disks[-1])
     shutil.rmtree('old')
-    cairn('recover', '--accept-loss', '--state', 'state', 'disk1.img', 'disk2.img')
+    cairn('recover', '--accept-loss', '--state', 'state', *sorted(disks))
     cairn('up', '--state', 'state', '--listen', '127.0.44.9:23440', 'm')
     compare(name, 'm')
     write('m/added', 'after')
@@ -452,4 +454,5 @@ def rolling(old_launcher, old_format, layout, goes_back, keeps_mounts, port):
     print(sum(writer.count for writer in writers), 'files were synced, and read on another mount')
 
 
-globals()[sys.argv[3]](*sys.argv[4:])
+if __name__ == '__main__':
+    globals()[sys.argv[3]](*sys.argv[4:])
