@@ -6,6 +6,7 @@ import java.util.ArrayDeque;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -90,7 +91,18 @@ final class Conversion {
         if (!draft.isFull() && !reclaim(roundUnits, neededUnits) && !evenOut() && beginRound(roundUnits)) {
             draft.growData(domain -> domain.freeUnits);
         }
+        if (busyUnits == 0 && draft.changed.isEmpty() && sparesWouldHelp()) {
+            // The free room only looks useful, as when metadata fills some of the disks.
+            unplaceSpares(Math.ceilDiv(units(spares), 2));
+        }
         return busyUnits > 0 || !draft.changed.isEmpty();
+    }
+
+    private boolean sparesWouldHelp() {
+        var spareUnits = new HashMap<Domain, Long>();
+        spares.forEach(piece -> piece.chunk.copies()
+                .forEach(copy -> spareUnits.merge(room.domain(copy), Room.units(piece.chunk, copy.k()), Long::sum)));
+        return placeableUnits(domain -> domain.freeUnits + spareUnits.getOrDefault(domain, 0L)) > 0;
     }
 
     /// Has spare pieces give up their places for the next step, and returns whether any did.
@@ -99,6 +111,12 @@ final class Conversion {
         if (lackingUnits <= roundUnits / 4 || placeableUnits(domain -> domain.freeUnits) >= neededUnits) {
             return false;
         }
+        unplaceSpares(lackingUnits);
+        return !spares.isEmpty();
+    }
+
+    private void unplaceSpares(long units) {
+        long lackingUnits = units;
         for (var piece : spares) {
             if (lackingUnits > 0 && !draft.isFull()) {
                 var _ = draft.shorten(piece, piece.chunk.widestK(), Math.ceilDiv(lackingUnits, piece.chunk.copies().size()));
@@ -106,7 +124,6 @@ final class Conversion {
                 draft.unplace(piece);
             }
         }
-        return !spares.isEmpty();
     }
 
     /// A writer fills its own machine first, so the room may lie on too few machines or disks. Returns whether copies move for that.

@@ -4,7 +4,6 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.CopyPlace;
 import dev.cairn.proto.DeviceLabel;
-import java.util.Comparator;
 import java.util.List;
 
 /// One copy of a chunk: a replica, or one fragment of each block.
@@ -14,9 +13,6 @@ import java.util.List;
 /// @param k          so many fragments with different indexes make a block; 1 for a replica
 /// @param index      of the fragment; 0 for every replica
 public record Copy(Role space, int device, long shiftBytes, int k, int index) implements Comparable<Copy> {
-    private static final Comparator<Copy> ORDER = Comparator.comparing(Copy::space).thenComparingInt(Copy::device)
-            .thenComparingLong(Copy::shiftBytes).thenComparingInt(Copy::k).thenComparingInt(Copy::index);
-
     /// A replica.
     public Copy(Role space, int device, long shiftBytes) {
         this(space, device, shiftBytes, 1, 0);
@@ -107,6 +103,10 @@ public record Copy(Role space, int device, long shiftBytes, int k, int index) im
 
     @Override
     public int compareTo(Copy other) {
-        return ORDER.compare(this, other);
+        // Each look into a missing set comes here, and a chain of comparators took a third of a conversion's time on the server.
+        return space != other.space ? space.compareTo(other.space)
+                : device != other.device ? Integer.compare(device, other.device)
+                : shiftBytes != other.shiftBytes ? Long.compare(shiftBytes, other.shiftBytes)
+                : k != other.k ? Integer.compare(k, other.k) : Integer.compare(index, other.index);
     }
 }

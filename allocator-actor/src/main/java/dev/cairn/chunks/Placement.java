@@ -281,10 +281,10 @@ public final class Placement {
         if (!converts || lacksRoom || !mayConvert()) {
             Rebalancing.forGrowth(draft).moveChunks(pieces, this::isRegular);
             draft.growData(Domain::projectedUnits);
-            Rebalancing.evenOutMetadata(draft, pieces, pools.policy().metadataBlocks() * Role.METADATA.blockBytes(), this::isRegular);
         } else if (new Conversion(draft, pieces, this::isRegular).advance(freeDataBytes())) {
             return CopiesReport.ConversionWait.FOR_NOTHING;
         }
+        Rebalancing.evenOutMetadata(draft, pieces, pools.policy().metadataBlocks() * Role.METADATA.blockBytes(), this::isRegular);
         return CopiesReport.ConversionWait.FOR_ROOM;
     }
 

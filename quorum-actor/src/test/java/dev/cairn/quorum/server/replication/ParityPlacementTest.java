@@ -103,13 +103,13 @@ class ParityPlacementTest {
 
     @ParameterizedTest
     @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
-    @CsvSource({"aaaaaa, 2, 4+2", "aaabbb, 2, 4+2", "aaabbbccc, 3, 4+3", "aaaaaaaaaa, 4+2, 8+2"})
+    @CsvSource({"abc, 2, 2+1", "aaaaaa, 2, 4+2", "aaabbb, 2, 4+2", "aaabbbccc, 3, 4+3", "aaaaaaaaaa, 4+2, 8+2"})
     void further_forms_are_converted_at_99_percent_and_back(String machines, String from, String to) {
         a_volume_is_converted_at_99_percent_and_back(machines, from, to);
     }
 
     @ParameterizedTest
-    @CsvSource({"aabbcc, 2, 4+2", "abc, 2, 2+1"})
+    @CsvSource("aabbcc, 2, 4+2")
     void a_volume_is_converted_at_99_percent_and_back(String machines, String from, String to) {
         make(machines, DISK, from);
         volume.fill(0.99);
@@ -138,6 +138,20 @@ class ParityPlacementTest {
         var free = volume.map.chunks(Role.DATA).stream().skip(1).filter(chunk -> !chunk.isOn(0) && !chunk.isOn(2)).limit(2).toList();
         volume.map.chunks(Role.DATA).stream().filter(chunk -> !free.contains(chunk)).forEach(chunk -> use(chunk.blocks()));
         convert("4+2");
+    }
+
+    @Test
+    void a_conversion_ends_although_metadata_fills_most_of_three_disks() {
+        make("abc", DISK / 8, "2");
+        for (int i = 0; i < 7; i++) {
+            volume.useMetadata(2 * MIB);
+            volume.settle();
+        }
+        volume.fill(0.1);
+        "abc".chars().forEach(machine -> volume.add(Character.toString(machine), DISK / 8));
+        ask("4+2");
+        volume.settle();
+        assertFatal(2, 3);
     }
 
     @Test
@@ -219,7 +233,7 @@ class ParityPlacementTest {
 
     /// Seed 21 converts 2+1 to 4+2 with next to no room.
     static LongStream seeds() {
-        return LongStream.concat(LongStream.range(0, Long.getLong("cairn.placement.seeds", 2)), LongStream.of(21));
+        return LongStream.range(0, Long.getLong("cairn.placement.seeds", System.getProperty("cairn.long") == null ? 1 : 60));
     }
 
     @ParameterizedTest
