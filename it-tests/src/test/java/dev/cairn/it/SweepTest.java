@@ -78,6 +78,20 @@ class SweepTest extends OnTwoMounts {
         assertThat(scrub.progress().getDoneBytes()).isEqualTo(6 << 20);
     }
 
+    /// The inspection of a suspect in the live file would find nothing, so the snapshot has to be read as well.
+    @Test
+    void aSnapshotThatIsMadeDuringTheLastWindowIsRead() throws DeviceException {
+        shell("for f in 1 2; do head -c 3M /dev/urandom >$f; done");
+        var scrub = new SteppedScrub(mounts.b.client);
+        while (scrub.progress().getOffset() == 0) {
+            assertThat(scrub.step()).isTrue();
+        }
+        cairn(a, "snapshot", "create", "then").orFail();
+        shell(": >2");
+        finish(scrub);
+        assertThat(scrub.progress().getDoneBytes()).isEqualTo(9 << 20);
+    }
+
     @Test
     void aRebuildPassesOverReservedBlocksOnlyUntilTheyAreWritten() {
         shell("fallocate -l 2M reserved; sync reserved");

@@ -260,7 +260,11 @@ final class Window {
         inode = next == null ? null : Scrubbing.nextInode(items, end.getIno(), ino -> skipped(ino, "their metadata is lost"));
         skippedInos = 0;
         if (inode == null) {
-            nextSnapshot();
+            full = true;
+            // A snapshot that is made while these pieces are read may keep a suspect that the live file has replaced by its inspection.
+            if (snapshotNr != 0 || pieces.isEmpty()) {
+                nextSnapshot();
+            }
             return;
         }
         if (inode.ino != end.getIno()) {
