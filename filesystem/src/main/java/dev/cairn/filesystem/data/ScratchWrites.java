@@ -2,6 +2,7 @@ package dev.cairn.filesystem.data;
 
 import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.Formats;
 import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
@@ -9,6 +10,8 @@ import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import java.lang.foreign.Arena;
@@ -77,6 +80,10 @@ public final class ScratchWrites {
     /// Plans the copy back to a parked block. The caller has committed the write, and has found the block preallocated in the newest
     /// snapshot after that: no later snapshot can have contents in it. False when the file has changed.
     public static boolean planReturn(Tx tx, long ino, Mapping block, DataPlan plan) {
+        if (tx.format() >= Formats.V4) {
+            // The write's commit has freed nothing, so the disks' journal may lack it. A recovery would then expect the old contents.
+            tx.ask(ServerRequest.newBuilder().setManageCopies(ManageCopies.newBuilder().setSyncJournal(true)));
+        }
         var scratch = isParked(tx, ino, block) ? onlineBlock(tx, ino, block.first() * BLOCK) : null;
         if (scratch == null) return false;
         plan.reset(DataPlan.Kind.REWRITE, Inodes.load(tx, ino), block.first() * BLOCK);
