@@ -1,6 +1,5 @@
 package dev.cairn.it.copies;
 
-import static dev.cairn.it.copies.Scheduler.MILLI;
 import static dev.cairn.it.copies.Scheduler.SECOND;
 
 import dev.cairn.block.BlockDevice;
@@ -107,7 +106,7 @@ class ClusterHistory extends World {
 
     /// The worst moment for a recovery is when the other replica of the block has just gone too.
     @Override
-    void overwritten() {
+    void overwritten(int firstCell, int endCell) {
         if (drillsLeft > 0 && time.nowNanos() > drillAtNanos + SECOND) {
             drillsLeft--;
             drillAtNanos = time.nowNanos() + 2 * latencyNanos;
@@ -120,16 +119,6 @@ class ClusterHistory extends World {
         if (!toGarble.isEmpty()) {
             Arrays.setAll(transfer.stamps, i -> toGarble.remove(transfer.stamps[i]) ? cells.newDamage() : transfer.stamps[i]);
         }
-    }
-
-    /// Returns whether the condition has come true in time.
-    boolean within(long nanos, BooleanSupplier condition) {
-        for (long end = time.nowNanos() + nanos; !condition.getAsBoolean(); time.sleep(200 * MILLI)) {
-            if (time.nowNanos() > end) {
-                return false;
-            }
-        }
-        return true;
     }
 
     void await(String what, BooleanSupplier condition) {

@@ -387,7 +387,7 @@ class Disk {
             lose(first, stamps.length);
         }
         if (hitsCommitted) {
-            history.overwritten();
+            history.overwritten(first, first + stamps.length);
         }
         return call.operation().flushes() ? flush() : null;
     }

@@ -5,6 +5,7 @@ import static dev.cairn.it.copies.History.SERVER;
 import static dev.cairn.it.copies.Scheduler.MILLI;
 import static dev.cairn.it.copies.Scheduler.SECOND;
 
+import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Route.Target;
@@ -13,6 +14,7 @@ import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.quorum.server.decision.Incarnations;
 import java.util.List;
+import java.util.Set;
 import java.util.function.IntConsumer;
 
 /// What goes wrong in a [History], and what its operator does.
@@ -62,8 +64,14 @@ final class Faults {
             outage();
             return;
         }
+        if (history.omission.showsInOrdeals()) {
+            return;
+        }
         if (history.flavour == Flavour.HARSH) {
             any(history.disks).takeImage();
+        }
+        if (history.playsParity() && (!history.oracle.map.hasParity() || choice(4) == 0)) {
+            beginConversion();
         }
         for (int left = 4 + choice(8); left > 0; left--) {
             history.time.sleep(history.upTo(2 * SECOND));
@@ -90,6 +98,20 @@ final class Faults {
         }
     }
 
+    /// A conversion waits while a device is out, so few would begin under faults.
+    private void beginConversion() {
+        history.time.sleep(3 * SECOND);
+        history.oracle.archived = Set.copyOf(history.oracle.blocks());
+        var disk = any(history.disks);
+        if (history.ages) {
+            spoil(disk, disk::rot);
+        }
+        race(Race.CONVERSION, any(history.disks));
+        for (int left = 20; left > 0 && history.oracle.map.chunksWithLeavingCopies().stream().noneMatch(Chunk::hasFragments); left--) {
+            history.time.sleep(SECOND / 2);
+        }
+    }
+
     private void race(Race race, Disk disk) {
         switch (race) {
             case ABANDONED_CALL -> {
@@ -112,7 +134,7 @@ final class Faults {
                 }
             }
             case CONVERSION -> {
-                leaveTails(disk);
+                (history.playsParity() ? history.disks : List.of(disk)).forEach(this::leaveTails);
                 operate(disk, SET_COPIES);
             }
             case DAMAGED_APPEND -> {
@@ -366,7 +388,7 @@ final class Faults {
             order.addRemove(device.getNr());
         }
         if (what == SET_COPIES) {
-            order.setPolicy(Fragments.withCode(history.oracle.map.policy(), nextForm()));
+            order.setPolicy(nextForm().applyTo(history.oracle.map.policy().toBuilder()));
         }
         history.order(order);
     }

@@ -97,7 +97,7 @@ final class FileProgram {
             } catch (DeviceException | Errno.Failure e) {
                 failed(rid, path, e);
             }
-            world.time.sleep(world.upTo(SECOND));
+            world.time.sleep(world.upTo(world.playsParity() ? 3 * SECOND : SECOND));
         }
         hasStopped = true;
     }

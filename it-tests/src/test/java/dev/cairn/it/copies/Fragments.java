@@ -8,7 +8,6 @@ import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.ReedSolomon;
 import dev.cairn.it.copies.Violation.Kind;
-import dev.cairn.proto.CopyPolicy;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -39,10 +38,6 @@ final class Fragments {
     Fragments(World world, ChunkMap map) {
         this.world = world;
         this.map = map;
-    }
-
-    static CopyPolicy.Builder withCode(CopyPolicy policy, Code code) {
-        return policy.toBuilder().setDataK(code.hasParity() ? code.k() : 0).setDataCopies(code.m() + 1);
     }
 
     /// How many of these copies of a block have to go before the best of their codes fails. With 0 the block is lost.

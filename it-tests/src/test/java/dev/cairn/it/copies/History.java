@@ -10,6 +10,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
+import dev.cairn.it.copies.Ordeals.Ordeal;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyPolicy;
@@ -71,6 +72,7 @@ final class History extends World {
     private final long[] toServerUntil = new long[NODES];
     private final long[] fromServerUntil = new long[NODES];
     private final List<Link.Transfer> held = new ArrayList<>();
+    private final Ordeal ordeal;
     private boolean calm;
     private boolean repeatsArrive = true;
 
@@ -82,8 +84,10 @@ final class History extends World {
     private History(long seed, Code code, Omission omission, Consumer<String> log) {
         super(seed, omission, 60, log);
         this.code = code;
+        ordeal = omits(Omission.NONE) ? Ordeal.values()[Math.floorMod(seed / 3, Ordeal.values().length)]
+                : omits(Omission.PARITY_REBUILD_IS_VERIFIED) ? Ordeal.REBUILD : Ordeal.SCRUB;
         int kind = omission.harm == Kind.LOST_WRITE ? 3 : Math.floorMod(seed, 20);
-        flavour = kind == 0 && code == null ? Flavour.PAIR : kind == 1 ? Flavour.OUTAGE : kind % 3 == 0 ? Flavour.GENTLE : Flavour.HARSH;
+        flavour = code == null && kind < 2 ? (kind == 0 ? Flavour.PAIR : Flavour.OUTAGE) : kind % 3 == 0 ? Flavour.GENTLE : Flavour.HARSH;
         thinkNanos = (500 + random.nextInt(2000)) * MILLI;
         fills = random.nextInt(8) == 0;
         ages = flavour == Flavour.HARSH && ((omits(Omission.NONE) && seed % 2 == 0) || omission.race == Faults.Race.MOVE_OF_ROT);
@@ -114,7 +118,7 @@ final class History extends World {
     }
 
     @Override
-    void overwritten() {
+    void overwritten(int firstCell, int endCell) {
         oracle.checkCopies();
     }
 
@@ -275,8 +279,8 @@ final class History extends World {
         }
         faults.happen();
         recover();
-        if (playsParity() && disks.stream().noneMatch(disk -> disk.destroyed)) {
-            new Ordeals(this).happen();
+        if (playsParity() && (omits(Omission.NONE) || omission.showsInOrdeals()) && disks.stream().noneMatch(disk -> disk.destroyed)) {
+            new Ordeals(this).happen(ordeal);
         }
     }
 
@@ -334,11 +338,11 @@ final class History extends World {
     }
 
     private void layOutForParity(ChunkMapDelta.Builder map) {
-        boolean oneMachine = flavour != Flavour.OUTAGE && oneIn(4);
+        boolean oneMachine = oneIn(4);
         IntStream.range(0, code.width() + random.nextInt(2)).forEach(i -> newDisk(nodes.get(oneMachine ? 0 : i % NODES), diskBytes()));
         nodes.forEach(Node::start);
-        var first = omission.race != null || (flavour != Flavour.OUTAGE && oneIn(3)) ? Code.replicas(2) : code;
-        map.setPolicy(Fragments.withCode(map.getPolicy(), first).setRebuildAfterSeconds(flavour == Flavour.OUTAGE || oneIn(2) ? 0 : 3));
+        var first = omission.race != null || oneIn(3) ? Code.replicas(2) : code;
+        map.setPolicy(first.applyTo(CopyPolicy.newBuilder()).setRebuildAfterSeconds(oneIn(2) ? 0 : 3));
         layOutChunks(map, first, Math.max(3, first.m() + 1));
     }
 

@@ -59,6 +59,7 @@ final class Mount extends Link.Caller {
     private final Map<Integer, Link> links = new HashMap<>();
     private final Map<Role, AsyncWrites> asyncWrites = new EnumMap<>(Role.class);
     private final List<MemorySegment> awaitedBytes = new ArrayList<>();
+    private final List<Runnable> scheduled = new ArrayList<>();
     private long registeredTerm;
     private long registeringNr;
     private boolean renewing;
@@ -231,20 +232,39 @@ final class Mount extends Link.Caller {
 
     /// Events take the write's steps, and the fiber only waits for its result.
     void writeAsync(Role space, long byteOffset, int[] ints, boolean durable) throws DeviceException {
-        var writes = asyncWrites.computeIfAbsent(space, _ -> new AsyncWrites(io, space,
-                (nanos, task) -> history.time.after(nanos == 0 ? 0 : Math.max(nanos, Scheduler.PARK_NANOS_MIN), this, task)));
+        var writes = asyncWrites.computeIfAbsent(space, _ -> new AsyncWrites(io, space, this::schedule));
         try (var memory = new TransferMemory((long) ints.length * Integer.BYTES)) {
             var bytes = memory.segment().copyFrom(MemorySegment.ofArray(ints));
             awaitedBytes.add(bytes);
             var result = writes.write(new DeviceOperation.Write(byteOffset, bytes, durable), memory);
             var _ = result.whenComplete((_, _) -> history.time.signal(this));
-            history.time.await(result::isDone);
+            try {
+                history.time.await(result::isDone);
+            } finally {
+                if (!result.isDone()) {
+                    endWrites();
+                }
+            }
             awaitedBytes.remove(bytes);
             if (result.isCompletedExceptionally() && result.exceptionNow() instanceof DeviceException failure) {
                 throw failure;
             }
             result.join();
         }
+    }
+
+    private void schedule(long nanos, Runnable task) {
+        scheduled.add(task);
+        history.time.after(nanos == 0 ? 0 : Math.max(nanos, Scheduler.PARK_NANOS_MIN), this, () -> {
+            scheduled.remove(task);
+            task.run();
+        });
+    }
+
+    /// The history is over, and asynchronous writes need one more step to give their buffers back.
+    private void endWrites() {
+        chunks.end();
+        List.copyOf(scheduled).forEach(Runnable::run);
     }
 
     @Override
@@ -294,7 +314,7 @@ final class Mount extends Link.Caller {
                 history.time::sleep);
         if (history.omits(Omission.PARITY_CONVERSION_READS_ONCE) && target.isFragment() && job.getAlsoCount() >= target.k()) {
             shunnedSource = lastSource;
-            CopyWorker.run(io, job.toBuilder().removeAlso(0).build(), term, history.time::sleep);
+            CopyWorker.run(io, job.toBuilder().removeAlso(history.random.nextInt(job.getAlsoCount())).build(), term, history.time::sleep);
             shunnedSource = null;
         }
         history.copiedBytes += (1 + job.getAlsoCount()) * target.bytes(Extent.blocks(Extent.of(ended.getCopiedList())));

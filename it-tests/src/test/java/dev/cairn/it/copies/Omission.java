@@ -52,7 +52,7 @@ enum Omission {
     /// A discard covers the sectors of its blocks.
     PARITY_DISCARD_ROUNDS_INWARDS(Kind.INVARIANT),
     /// The server does not hear that damage is that of whole sectors.
-    PARITY_SECTOR_IS_WRITTEN_WHOLE(Kind.STUCK),
+    PARITY_SECTOR_IS_WRITTEN_WHOLE(Kind.UNHEALED),
     /// A reader accepts nothing after a mismatch.
     PARITY_READ_TRIES_ALL(Kind.UNREADABLE),
     /// A scrub is content when the checksum matches.
@@ -87,5 +87,10 @@ enum Omission {
     Omission(Kind harm, Race race) {
         this.harm = harm;
         this.race = race;
+    }
+
+    /// Whether the search for the harm plays the [Ordeals] instead of the [Faults].
+    boolean showsInOrdeals() {
+        return harm == Kind.UNHEALED || harm == Kind.UNREADABLE;
     }
 }

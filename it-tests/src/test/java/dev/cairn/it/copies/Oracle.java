@@ -42,6 +42,8 @@ final class Oracle {
     /// Blocks that are in use and have never been written.
     long fallocatedBlocks;
     long placedAtNanos;
+    /// Programs neither free nor extend these blocks. Others seldom outlive a conversion or a rebuild.
+    Set<Block> archived = Set.of();
 
     private final History history;
     private final Map<Request, Runnable> effects = new HashMap<>();

@@ -4,18 +4,23 @@ import static dev.cairn.it.copies.Scheduler.SECOND;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.chunks.Spread;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ManageCopies;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /// The end of a [History] with parity. The repaired volume meets no more harm than its code promises to bear, so nothing is excused.
 /// The programs work on.
 final class Ordeals {
     private static final long SLOW_READ_NANOS = 3 * SECOND;
+    private static final long HEALS_WITHIN_NANOS = 90 * SECOND;
     private static final int SLOW_READS = 12;
-    /// More than the planner waits between two steps of a rebuild.
-    private static final long REST_NANOS = 16 * SECOND;
+    /// More than the planner waits between two steps.
+    private static final long REST_NANOS = 6 * SECOND;
+
+    enum Ordeal { SCRUB, REBUILD, SLOW_DISK }
 
     private final History history;
     private final Oracle oracle;
@@ -27,21 +32,32 @@ final class Ordeals {
         oracle = history.oracle;
     }
 
-    void happen() {
+    void happen(Ordeal ordeal) {
         history.await("the planner does not rest", () -> isAtRest() && history.time.nowNanos() > oracle.placedAtNanos + REST_NANOS);
+        requireConverted();
         int bearable = oracle.map.chunks(Role.DATA).stream().mapToInt(chunk -> Fragments.lossesToDestroy(chunk.copies()) - 1).min()
                 .orElseThrow();
         intact = oracle.blocks().stream().filter(block -> block.space() == Role.DATA && oracle.isIntactOnAllLiving(block)).toList();
         if (bearable == 0 || intact.isEmpty()) {
             return;
         }
+        oracle.archived = Set.copyOf(history.some(intact.size() * 3 / 4, intact));
         var victims = history.some(bearable, oracle.fragments.counted(history.any(intact)).stream().map(oracle::disk).toList());
-        if (history.omits(Omission.NONE) && history.oneIn(4)) {
+        if (ordeal == Ordeal.SLOW_DISK) {
             slowDown(victims.getFirst());
-        } else if (bearable > 1 && (history.omits(Omission.PARITY_REBUILD_IS_VERIFIED) || history.oneIn(3))) {
+        } else if (ordeal == Ordeal.REBUILD && bearable > 1) {
             rebuildFromRot(victims.getFirst(), victims.subList(1, bearable));
         } else {
             scrub(victims);
+        }
+    }
+
+    /// A conversion may wait only for the disks that its code needs, or on a full volume.
+    private void requireConverted() {
+        var wanted = Spread.code(oracle.map.policy());
+        if (!history.fills && oracle.map.devices().stream().filter(device -> !device.getRemoving()).count() >= wanted.width()) {
+            history.await("the conversion to %s does not end".formatted(wanted),
+                    () -> isAtRest() && oracle.map.chunks(Role.DATA).stream().noneMatch(chunk -> chunk.hasOtherCodeThan(wanted.k())));
         }
     }
 
@@ -59,7 +75,9 @@ final class Ordeals {
         onAMount(() -> intact.forEach(block -> read(block, false)));
         onAMount(() -> intact.forEach(block -> read(block, !history.omits(Omission.PARITY_SCRUB_COMPARES_ALL))));
         history.time.sleep(3 * SECOND);
-        history.await("the scrub's repair does not end", this::isAtRest);
+        if (!history.within(HEALS_WITHIN_NANOS, this::isAtRest)) {
+            throw new Violation(Kind.UNHEALED, "the scrub's repair does not end: " + oracle.map.missing());
+        }
         survivors().forEach(oracle.fragments::requireHealed);
         history.count("scrubs");
     }

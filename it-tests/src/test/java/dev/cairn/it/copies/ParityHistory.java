@@ -5,30 +5,38 @@ import static dev.cairn.it.copies.Scheduler.SECOND;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
 import dev.cairn.it.copies.Violation.Kind;
+import dev.cairn.proto.ChunkCopies;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.state.ServerState;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
-/// A whole cluster that is converted to parity under its programs, fails, rots and is scrubbed. Then it is converted again, is filled, or
-/// meets the [Operator]. Until that operator comes, [Fragments] checks each commit, each change of the map and each overwrite.
+/// A whole cluster that is converted to parity under its programs, fails, rots and is scrubbed. Then it has one of the [Ending]s.
+/// Until an [Operator] errs, [Fragments] checks each commit, each change of the map and each overwrite.
 final class ParityHistory extends ClusterHistory {
     private static final int DISK_BYTES = 128 << 20;
+
+    private enum Ending { OPERATOR_ERRS, FILL, BACK_TO_REPLICAS, DEAD_DISK, ANOTHER_CODE }
 
     private final ChunkMap map = new ChunkMap();
     private final Fragments fragments = new Fragments(this, map);
     private final Code firstCode;
-    private final long ending;
+    private final Ending ending;
     /// Mounts do not keep off the sectors of committed blocks, as on a volume that is nearly full.
     private final boolean sharesSectors = oneIn(2);
     private Code code = Code.replicas(2);
@@ -38,7 +46,7 @@ final class ParityHistory extends ClusterHistory {
     ParityHistory(long seed, Omission omission, Consumer<String> log) {
         super(seed, omission, log);
         firstCode = Fragments.CODES.get(Math.floorMod(seed, Fragments.CODES.size()));
-        ending = seed % 4;
+        ending = Ending.values()[Math.floorMod(seed, Ending.values().length)];
     }
 
     @Override
@@ -85,13 +93,22 @@ final class ParityHistory extends ClusterHistory {
         if (committed == null) {
             return;
         }
-        if (state.chunks().version() != map.version()) {
-            map.apply(state.chunks().toMessage());
-        }
-        if (batch.stream().anyMatch(event -> event.hasLogRecorded() || event.hasSnapshotDeleted())) {
+        var deltas = batch.stream().filter(ServerEvent::hasChunkMapChanged).map(ServerEvent::getChunkMapChanged).toList();
+        (map.version() == 0 ? List.of(state.chunks().toMessage()) : deltas).forEach(map::apply);
+        var changed = deltas.stream().flatMap(ParityHistory::blocksIn).map(Extent::of).toList();
+        var before = Set.copyOf(committed);
+        if (batch.stream().anyMatch(event -> event.getLogRecorded().hasRun() || event.hasSnapshotDeleted())) {
             committed = new StoredFiles(this, state).blocks();
         }
-        committed.forEach(fragments::requireCommitted);
+        committed.stream().filter(block -> !before.contains(block)
+                || changed.stream().anyMatch(blocks -> blocks.start() <= block.nr() && block.nr() < blocks.end()))
+                .forEach(fragments::requireCommitted);
+    }
+
+    private static Stream<dev.cairn.proto.Extent> blocksIn(ChunkMapDelta delta) {
+        return Stream.concat(delta.getChunksList().stream().map(ChunkCopies::getBlocks),
+                Stream.of(delta.getMissedList(), delta.getClearedList()).flatMap(List::stream)
+                        .flatMap(one -> one.getBlocksList().stream()));
     }
 
     /// Parity may look like any stamp.
@@ -101,9 +118,11 @@ final class ParityHistory extends ClusterHistory {
     }
 
     @Override
-    void overwritten() {
+    void overwritten(int firstCell, int endCell) {
         if (committed != null) {
-            committed.forEach(fragments::requireCommitted);
+            committed.stream().filter(block -> map.chunkAt(Role.DATA, block.nr()).copies().stream().anyMatch(copy ->
+                    Oracle.cell(copy, block.nr()) < endCell && Oracle.cell(copy, block.nr() + 1) > firstCell))
+                    .forEach(fragments::requireCommitted);
         }
     }
 
@@ -118,15 +137,16 @@ final class ParityHistory extends ClusterHistory {
         loseAllPower();
         drill();
         scrub();
-        if (ending == 0) {
-            committed = null;
-            letTheOperatorErr();
-            return;
-        }
-        if (ending == 1) {
-            fill();
-        } else {
-            convert(ending == 2 ? Code.replicas(2) : any(Fragments.CODES));
+        switch (ending) {
+            case OPERATOR_ERRS -> {
+                committed = null;
+                letTheOperatorErr();
+                return;
+            }
+            case FILL -> fill();
+            case BACK_TO_REPLICAS -> convert(Code.replicas(2));
+            case DEAD_DISK -> replaceADeadDisk();
+            case ANOTHER_CODE -> convert(any(Fragments.CODES));
         }
         new StoredFiles(this, original.replay(original.log)).requireSnapshots();
         checkTheEnd(original);
@@ -135,17 +155,25 @@ final class ParityHistory extends ClusterHistory {
     /// Returns false if the server refuses.
     private boolean convert(Code wanted) {
         say(() -> "the operator converts from %s to %s".formatted(code, wanted));
-        if (commands.manage(machines.getFirst(), ManageCopies.newBuilder().setPolicy(Fragments.withCode(map.policy(), wanted))).isEmpty()) {
+        boolean rots = wanted.k() != code.k() && oneIn(2);
+        if (rots) {
+            fragments.spoil(committed, some(code.m(), disks), true);
+        }
+        var policy = wanted.applyTo(map.policy().toBuilder());
+        if (commands.manage(machines.getFirst(), ManageCopies.newBuilder().setPolicy(policy)).isEmpty()) {
             return false;
         }
         time.sleep(upTo(4 * SECOND));
-        switch (random.nextInt(3)) {
+        switch (random.nextInt(rots ? 2 : 3)) {
             case 0 -> failOneMachine();
             case 1 -> loseAllPower();
             default -> recoverWithout(some(Math.min(code.m(), wanted.m()), disks));
         }
         await("the conversion to %s does not end".formatted(wanted), () -> isRepaired(original)
                 && map.chunks(Role.DATA).stream().allMatch(chunk -> hasForm(chunk, wanted)));
+        committed.forEach(fragments::requireHealed);
+        new StoredFiles(this, original.replay(original.log)).requireReadable(Kind.GOOD_COPY_DROPPED, _ -> false);
+        disks.forEach(Disk::calm);
         code = wanted;
         count(wanted.hasParity() ? "conversions to parity" : "conversions to replicas");
         return true;
@@ -190,6 +218,25 @@ final class ParityHistory extends ClusterHistory {
         // Bad sectors may be left under blocks that were freed meanwhile, and the next stage counts its own losses.
         disks.forEach(Disk::calm);
         drill();
+    }
+
+    /// Other disks have rotted, so the rebuild computes wrong fragments, which its verification has to find.
+    private void replaceADeadDisk() {
+        var victims = some(code.m(), ownedDisks());
+        var dead = victims.getFirst();
+        var machine = (Machine) dead.node;
+        var blocks = committed.stream().filter(block -> map.chunkAt(Role.DATA, block.nr()).isOn(device(dead).getNr())).toList();
+        fragments.spoil(blocks, victims, false);
+        machine.unplug(dead);
+        var spare = install(new OwnedDisk(this, machine, DISK_BYTES));
+        machine.unplug(spare);
+        commands.addDevice(machine, spare, false);
+        await("the disks do not change places", () -> device(dead).getOut() && device(spare) != null);
+        commands.manage(machine, ManageCopies.newBuilder().addRemove(device(dead).getNr()));
+        await("the rebuild does not end",
+                () -> device(dead) == null && isRepaired(original) && map.devices().stream().noneMatch(VolumeDevice::getVerifyAll));
+        blocks.stream().filter(committed::contains).forEach(fragments::requireHealed);
+        count("rebuilds");
     }
 
     private void fill() {

@@ -207,10 +207,11 @@ final class Programs {
             lock(file);
             for (int steps = 1 + random.nextInt(3); steps > 0; steps--) {
                 int choice = random.nextInt(10);
+                var loose = file.blocks.stream().filter(block -> !history.oracle.archived.contains(block)).toList();
                 if (!file.blocks.isEmpty() && choice < 3) {
                     read(file.blocks.get(random.nextBoolean() ? file.blocks.size() - 1 : random.nextInt(file.blocks.size())));
-                } else if (file.blocks.size() > FILE_BLOCKS_MAX || (choice < 5 && !file.blocks.isEmpty())) {
-                    open.addDataFreed(file.blocks.remove(random.nextInt(file.blocks.size())).extent().toMessage());
+                } else if (loose.size() > FILE_BLOCKS_MAX || (choice < 5 && !loose.isEmpty())) {
+                    open.addDataFreed(file.blocks.remove(file.blocks.indexOf(history.any(loose))).extent().toMessage());
                     file.dirty = true;
                 } else {
                     append(file);
@@ -252,7 +253,7 @@ final class Programs {
 
     private void append(File file) {
         var tail = file.blocks.isEmpty() ? null : file.blocks.getLast();
-        if (tail != null && tail.stamps().length < DATA_CELLS) {
+        if (tail != null && tail.stamps().length < DATA_CELLS && !history.oracle.archived.contains(tail)) {
             var longer = extend(tail);
             if (longer != null) {
                 file.blocks.set(file.blocks.size() - 1, longer);

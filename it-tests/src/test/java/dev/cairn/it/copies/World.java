@@ -16,6 +16,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
@@ -57,8 +58,8 @@ abstract class World {
 
     abstract boolean wasCommitted(int stamp);
 
-    /// A write or a discard has just replaced a stamp that was committed.
-    abstract void overwritten();
+    /// A write or a discard of these cells has just replaced a stamp that was committed.
+    abstract void overwritten(int firstCell, int endCell);
 
     /// A program's write is about to land.
     void checkPlace(Disk disk, long mapVersion, int cell, int stamp) {}
@@ -80,6 +81,16 @@ abstract class World {
             var over = new UnreachableException("the history is over", null);
             List.copyOf(transfers).forEach(transfer -> transfer.reply.completeExceptionally(over));
         }
+    }
+
+    /// Returns whether the condition has come true in time.
+    boolean within(long nanos, BooleanSupplier condition) {
+        for (long end = time.nowNanos() + nanos; !condition.getAsBoolean(); time.sleep(200 * MILLI)) {
+            if (time.nowNanos() > end) {
+                return false;
+            }
+        }
+        return true;
     }
 
     boolean omits(Omission rule) {
