@@ -73,7 +73,7 @@ class DefaultPolicyTest {
     }
 
     private static void awaitInStore(String store, String path) {
-        Awaitility.await().atMost(PATIENCE).pollInterval(Duration.ofSeconds(3))
-                .untilAsserted(() -> assertThat(TestVolume.cairn("tier", "extract", "--list", store).out()).contains(path));
+        Awaitility.await().atMost(PATIENCE).pollInterval(Duration.ofSeconds(2)).untilAsserted(() ->
+                assertThat(OnTwoMounts.cairn(Path.of(store), "tier", "extract", "--list", store).out()).contains(path));
     }
 }
