@@ -2,9 +2,10 @@
 """Compares `cairn snapshot diff` with `rsync -ani` on a new volume of `cairn up`, before and after a merge of all files' items.
 
 Usage, as root: diff.py [DIRECTORIES]. Each of the 1000 directories has 1000 empty files, and 100 files change.
-The diff's time is the median of three whole commands. rsync runs once.
+The node starts anew after the filling. The diff's time is the median of three whole commands. rsync runs once.
 """
-import json, os, pathlib, statistics, subprocess, sys, tempfile, time
+import contextlib, json, os, pathlib, statistics, subprocess, sys, tempfile, time
+from collections.abc import Iterator
 
 LAUNCHER = str(pathlib.Path(__file__).resolve().parents[2] / 'cairn')
 CHANGES = 100
@@ -27,12 +28,25 @@ def report(when: str, mount: str) -> None:
     print(f'diff {when}: {statistics.median(times):.2f} s (first {times[0]:.2f} s); only the snapshot has {unshared} blocks', flush=True)
 
 
+@contextlib.contextmanager
+def mounted(work: str, *options: str) -> Iterator[str]:
+    run(LAUNCHER, 'up', '--state', f'{work}/state', *options, f'{work}/mount')
+    try:
+        yield f'{work}/mount'
+    finally:
+        run(LAUNCHER, 'down', '--state', f'{work}/state')
+
+
+def fill(work: str, count: int) -> None:
+    with mounted(work, '--meta-size', '16G', '--data-size', '1G') as mount:
+        for directory in range(count):
+            os.mkdir(f'{mount}/d{directory}')
+            for nr in range(1000):
+                os.mknod(f'{mount}/d{directory}/file-{nr}')
+
+
 def measure(mount: str, count: int) -> None:
     dirs = [f'{mount}/d{nr}' for nr in range(count)]
-    for path in dirs:
-        os.mkdir(path)
-        for nr in range(1000):
-            os.mknod(f'{path}/file-{nr}')
     run(LAUNCHER, 'snapshot', 'create', 'before', mount)
     print(run(LAUNCHER, 'df', mount), flush=True)
     for nr in range(CHANGES):
@@ -50,9 +64,13 @@ def measure(mount: str, count: int) -> None:
     report('after the merges', mount)
 
 
-with tempfile.TemporaryDirectory() as work:
-    run(LAUNCHER, 'up', '--state', f'{work}/state', '--meta-size', '16G', '--data-size', '1G', f'{work}/mount')
-    try:
-        measure(f'{work}/mount', int(sys.argv[1]) if sys.argv[1:] else 1000)
-    finally:
-        run(LAUNCHER, 'down', '--state', f'{work}/state')
+def main() -> None:
+    count = int(sys.argv[1]) if sys.argv[1:] else 1000
+    with tempfile.TemporaryDirectory() as work:
+        fill(work, count)
+        with mounted(work) as mount:
+            measure(mount, count)
+
+
+if __name__ == '__main__':
+    main()

@@ -137,6 +137,8 @@ def measure(variant, work, prefix):
             agent.wait()
         cairn("down", "--state", state)
         shutil.rmtree(state)
+        if (work / "store").exists():
+            shutil.rmtree(work / "store")
 
 
 def main():
