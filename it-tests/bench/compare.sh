@@ -22,7 +22,7 @@
 # One kind runs at a time, because idle nodes cost CPU time. Its first rounds warm up caches and compilers, and are not counted.
 # A kind without a JVM gets only one such round. Before smallcold, seqread and randread4k, file contents leave the caches of clients,
 # servers and kernel, while names and attributes stay. So WORK must not be in memory.
-# With -a all kinds run at once and take turns, so that a change in the machine's speed hits them alike. A cluster comes last.
+# With -a all kinds run at once and take turns, so that a change in the machine's speed hits them alike. 'repair' comes last.
 # With -j the kinds with two mounts run jobs.py too. With -i and without -a, a last row has the CPU time of an idle node in ms a second.
 # A further kind is a function start_KIND, which mounts below $at and names each thing to measure with 'column'.
 set -euo pipefail
@@ -98,7 +98,7 @@ cluster() {
     local nr options join=()
     for nr in 0 1 2; do
         if [ $nr = 2 ] && [ $# -gt 1 ]; then options=("${@:2}"); else options=(--data-size 4G); fi
-        quietly "$cairn" up "${join[@]}" "${options[@]}" --listen "127.0.47.$((nr + 1)):23470" --state "$at/state$nr" "$at/mount$nr"
+        quietly "$cairn" up "${join[@]}" "${options[@]}" --listen "127.0.47.$((3 * ${at##*/} + nr + 1)):23470" --state "$at/state$nr" "$at/mount$nr"
         join=(--join "$("$cairn" invite "$at/mount0")")
     done
     until [[ $("$cairn" status --state "$at/state0") == *'any one machine'* ]]; do sleep 1; done

@@ -33,7 +33,8 @@ def main() -> None:
         subprocess.run([Path(__file__).with_name("cephfs.sh"), "drop", home / "cephfs"], check=True, stdout=subprocess.DEVNULL)
     drop_pages(home)
     # This walk also gives a new client the names and attributes that the others still have.
-    drop_pages(directory)
+    for tree in directory.glob("fsbench.*"):
+        drop_pages(tree)
 
 
 if __name__ == "__main__":
