@@ -67,6 +67,12 @@ public final class Spread {
         return new Code(Math.max(1, policy.getDataK()), (policy.getDataCopies() == 0 ? DATA_COPIES : policy.getDataCopies()) - 1);
     }
 
+    /// The form of the data with this k, which may await its conversion.
+    public static Code code(CopyPolicy policy, int k) {
+        var wanted = code(policy);
+        return k == wanted.k() ? wanted : new Code(k, policy.getFormerDataCopiesOrDefault(k, wanted.m() + 1) - 1);
+    }
+
     /// The fewest replicas of metadata and of the journal. They survive as many lost disks as parity does.
     public static int replicasMin(CopyPolicy policy) {
         return Math.max(METADATA_COPIES_MIN, code(policy).hasParity() ? code(policy).m() + 1 : 0);
@@ -150,9 +156,7 @@ public final class Spread {
 
     /// For the copies with this k. Data that awaits its conversion keeps the protection that it had.
     Layout layout(Role space, int k) {
-        return space == Role.METADATA ? metadata : data.computeIfAbsent(k, _ -> dataLayout(
-                new Code(k, k == code(policy).k() || policy.getFormerDataCopies() == 0 ? code(policy).m()
-                        : policy.getFormerDataCopies() - 1)));
+        return space == Role.METADATA ? metadata : data.computeIfAbsent(k, _ -> dataLayout(code(policy, k)));
     }
 
     private Layout dataLayout(Code asked) {

@@ -5,6 +5,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Code;
+import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Placement;
 import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
@@ -145,15 +146,15 @@ public final class OperatorDesk {
 
     /// Chunks keep their protection until they are converted, also those that an earlier conversion has not reached.
     private static CopyPolicy withFormerCopies(CopyPolicy policy, ChunkMap map) {
-        var before = Spread.code(map.policy());
-        int k = Spread.code(policy).k();
-        int former = map.policy().getFormerDataCopies();
-        if (k != before.k()) {
-            boolean unfinished = map.chunks(Role.DATA).stream().flatMap(chunk -> chunk.copies().stream())
-                    .anyMatch(copy -> copy.k() != k && copy.k() != before.k());
-            former = Math.max(before.m() + 1, unfinished ? former : 0);
-        }
-        return policy.toBuilder().setFormerDataCopies(former).build();
+        var changed = policy.toBuilder().clearFormerDataCopies();
+        formerCodes(map, Spread.code(policy)).forEach(former -> changed.putFormerDataCopies(former.k(), former.m() + 1));
+        return changed.build();
+    }
+
+    /// The forms of the chunks that have yet to be converted to `code`.
+    private static List<Code> formerCodes(ChunkMap map, Code code) {
+        return map.chunks(Role.DATA).stream().flatMap(chunk -> chunk.copies().stream()).map(Copy::k).filter(k -> k != code.k()).distinct()
+                .sorted().map(k -> Spread.code(map.policy(), k)).toList();
     }
 
     private static void requireDisksForParity(ManageCopies order, ChunkMap map, Code code, Spread after) throws Refusal {
@@ -166,6 +167,12 @@ public final class OperatorDesk {
         if (why.isPresent() && removesWorking && (!order.getForce() || after.usableDrives() < code.k())) {
             throw new Refusal("after this removal, " + why.get()
                     + "; first add a disk with 'cairn device add PATH DIR', or convert the data with 'cairn copies --data FORM DIR'");
+        }
+        for (var former : removesWorking ? formerCodes(map, code) : List.<Code>of()) {
+            if (former.hasParity() && after.usableDrives() < (order.getForce() ? former.k() : former.width())) {
+                throw new Refusal(("some data is not converted yet, and its form %s needs %d working disks; "
+                        + "wait for the conversion, which 'cairn status' shows").formatted(former, former.width()));
+            }
         }
     }
 
