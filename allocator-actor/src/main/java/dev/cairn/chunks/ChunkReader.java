@@ -184,7 +184,7 @@ final class ChunkReader {
             if (reads.isStale()) {
                 return null;
             }
-            var copies = new CopyComparison(read.check(), firstIndex, piece, space.blockBytes());
+            var copies = new CopyComparison(read, firstIndex, piece, space.blockBytes());
             copies.add(reads.answers());
             reads.unreadable().forEach(copies::addUnreadable);
             // A device does not say which sector it has failed at. A program's read need not know, if other copies give all blocks.

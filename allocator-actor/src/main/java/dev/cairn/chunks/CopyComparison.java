@@ -6,6 +6,7 @@ import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -28,6 +29,9 @@ final class CopyComparison {
     }
 
     private final CheckedRead.Check check;
+    /// A snapshot's checksum may cover less of a block than the live file's, so a guess could cost the live file its bytes.
+    /// Only a scrub may guess, because it reads the newest version first.
+    private final boolean breaksTies;
     private final int firstIndex;
     private final MemorySegment into;
     private final int blockBytes;
@@ -37,8 +41,9 @@ final class CopyComparison {
     private boolean hasBytes;
 
     /// @param firstIndex what the check calls the first block of `into`
-    CopyComparison(CheckedRead.Check check, int firstIndex, MemorySegment into, int blockBytes) {
-        this.check = check;
+    CopyComparison(CheckedRead read, int firstIndex, MemorySegment into, int blockBytes) {
+        check = read.check();
+        breaksTies = read.everyCopy();
         this.firstIndex = firstIndex;
         this.into = into;
         this.blockBytes = blockBytes;
@@ -113,6 +118,7 @@ final class CopyComparison {
         var checked = MemorySegment.ofArray(new byte[blockBytes]);
         long spare = fragments.stream().map(answer -> answer.copy.index()).distinct().count() - subsets.getFirst().size();
         var blamed = fragments;
+        var verdicts = new HashSet<List<Answer>>();
         int winner = -1;
         int leastDoubt = Integer.MAX_VALUE;
         // No other decoding can beat one from which at most half of the spare fragments differ.
@@ -120,6 +126,7 @@ final class CopyComparison {
             ReedSolomon.decode(copies(subsets.get(i)), subsets.get(i).stream().map(answer -> answer.of(index)).toList(), decoded);
             if (check.accepts(firstIndex + index, checked.copyFrom(decoded))) {
                 var differing = fragments.stream().filter(answer -> differs(answer, index, decoded)).toList();
+                verdicts.add(differing);
                 int doubt = 2 * differing.size() + (checked.mismatch(decoded) < 0 ? 0 : 1);
                 if (doubt < leastDoubt) {
                     leastDoubt = doubt;
@@ -129,7 +136,10 @@ final class CopyComparison {
                 }
             }
         }
-        blame(blamed, index);
+        int fewest = blamed.size();
+        if (breaksTies || verdicts.stream().filter(verdict -> verdict.size() == fewest).count() <= 1) {
+            blame(blamed, index);
+        }
         subsets.addFirst(subsets.remove(Math.max(0, winner)));
         return winner >= 0;
     }

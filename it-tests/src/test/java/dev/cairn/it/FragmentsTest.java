@@ -177,6 +177,19 @@ class FragmentsTest {
         }
     }
 
+    /// The file got an append in place while it had replicas, and the reader has the shorter checksum of a snapshot.
+    @Test
+    void a_reader_gives_up_no_fragment_for_bytes_that_only_a_later_checksum_covers() throws DeviceException {
+        store(FRAGMENTS.subList(0, 5));
+        var appended = Arena.ofAuto().allocate(BLOCK, BLOCK).fill((byte) 7).copyFrom(written.asSlice(4 * BLOCK, FILE_BYTES));
+        space.write(105L * BLOCK, appended);
+        space.flush();
+        rot(FRAGMENTS.get(1), 106, 7);
+        rot(FRAGMENTS.get(1), 105, 900);
+        assertThat(read(false).accepted()).isTrue();
+        assertThat(blamed()).containsExactly(FRAGMENTS.get(1));
+    }
+
     @Test
     void three_bad_fragments_are_damage_and_none_is_given_up() throws DeviceException {
         store(FRAGMENTS);
