@@ -42,8 +42,10 @@ final class CopyDesk {
     static final long JOB_BYTES_MAX = 64 << 20;
     private static final int JOB_EXTENTS_MAX = 1024;
     /// A dead machine leaves thousands of copies to fill. A tick looks at so many of them, and a claim compares the first few.
-    private static final int COPIES_PER_TICK = 500;
+    static final int COPIES_PER_TICK = 500;
     private static final int CANDIDATES_MAX = 16;
+    /// With parity each gap between files would split the missing sets of many fragments. That ends at so many extents in all.
+    static final int SPLIT_EXTENTS_MAX = 1 << 14;
     /// A mount that finds no job asks again at its next tick, so the rate holds only over this time.
     private static final Duration BURST = Duration.ofSeconds(1);
     private static final Duration RETRY_AFTER = Duration.ofSeconds(10);
@@ -164,8 +166,10 @@ final class CopyDesk {
         var missing = maps.map().missing().navigableKeySet();
         var swept = (lastSwept == null ? missing : missing.tailSet(lastSwept, false)).stream().limit(COPIES_PER_TICK).toList();
         lastSwept = swept.size() < COPIES_PER_TICK ? null : swept.getLast();
+        long extents = missing.stream().filter(maps.map()::isIn).mapToLong(copy -> maps.map().missing().get(copy).extents()).sum();
         for (var copy : repairable(swept).toList()) {
-            var free = freeAndMissing(copy);
+            var free = freeAndMissing(copy, extents < SPLIT_EXTENTS_MAX || !maps.map().hasParity());
+            extents += free.size();
             if (!free.isEmpty()) {
                 cleared.add(ChunkMap.message(copy, free));
             }
@@ -193,11 +197,14 @@ final class CopyDesk {
     }
 
     /// Free blocks need no I/O. Those in a share do: a write may be flushed by one commit and referred to by the next.
-    private List<Extent> freeAndMissing(Copy copy) {
+    ///
+    /// @param maySplit otherwise a gap stays missing until the jobs have reached it
+    private List<Extent> freeAndMissing(Copy copy, boolean maySplit) {
         var free = new ArrayList<Extent>();
         maps.map().missing().get(copy).forEach((start, count) -> {
             for (var pool : freePools(copy.space())) {
-                free.addAll(pool.within(start, start + count, Math.max(0, MapDesk.EXTENTS_MAX - free.size())));
+                int extentsMax = maySplit ? MapDesk.EXTENTS_MAX : pool.overlaps(start, 1) ? 1 : 0;
+                free.addAll(pool.within(start, start + count, Math.clamp(MapDesk.EXTENTS_MAX - free.size(), 0, extentsMax)));
             }
         });
         return FragmentRules.withoutSharedSectors(copy, free, maps.map().missing().get(copy));
@@ -218,15 +225,24 @@ final class CopyDesk {
         if (phase == Phase.BLOCK_BY_BLOCK && jobs.keySet().stream().anyMatch(works::test)) {
             return Optional.empty();
         }
-        return ready(queue(), nowNanos).flatMap(copy -> candidate(copy, rid, phase).stream())
-                .filter(one -> ready(one.targets, nowNanos).count() == one.targets.size()).limit(CANDIDATES_MAX)
+        var busy = busyDevices(nowNanos);
+        return ready(queue(), busy, nowNanos).filter(copy -> !convertsOnto(busy, copy))
+                .flatMap(copy -> candidate(copy, rid, phase).stream())
+                .filter(one -> ready(one.targets, busy, nowNanos).count() == one.targets.size()).limit(CANDIDATES_MAX)
                 .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
                         .thenComparingInt(Candidate::distance));
     }
 
-    private Stream<Copy> ready(List<Copy> copies, long nowNanos) {
+    /// A conversion's job needs the devices of all fragments. Asking this first spares a claim the search through thousands of copies.
+    private boolean convertsOnto(Set<Integer> deviceNrs, Copy copy) {
+        var chunk = maps.map().chunkAt(copy.space(), maps.map().missing().get(copy).end() - 1);
+        return copy.isFragment() && chunk.hasOtherCodeThan(copy.k())
+                && chunk.copies().stream().anyMatch(other -> other.k() == copy.k() && deviceNrs.contains(other.device()));
+    }
+
+    private Stream<Copy> ready(List<Copy> copies, Set<Integer> busy, long nowNanos) {
         return repairable(copies).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
-                .filter(copy -> !yields(nowNanos) || !hasJob(copy.device()));
+                .filter(copy -> !busy.contains(copy.device()));
     }
 
     private long completeSources(Chunk chunk, Extent blocks) {
@@ -239,9 +255,9 @@ final class CopyDesk {
     }
 
     /// Each job rests by itself, so a few of them would leave programs nothing of one device.
-    private boolean hasJob(int deviceNr) {
-        return jobs.entrySet().stream().anyMatch(job -> works.test(job.getKey())
-                && job.getValue().openings.keySet().stream().anyMatch(target -> target.device() == deviceNr));
+    private Set<Integer> busyDevices(long nowNanos) {
+        return jobs.entrySet().stream().filter(job -> yields(nowNanos) && works.test(job.getKey()))
+                .flatMap(job -> job.getValue().openings.keySet().stream()).map(Copy::device).collect(Collectors.toSet());
     }
 
     /// The copies that miss blocks, by the number of sources for their first ones. Equals are mixed, so that jobs go to many devices.

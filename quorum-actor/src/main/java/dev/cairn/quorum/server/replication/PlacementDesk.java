@@ -91,7 +91,9 @@ public final class PlacementDesk {
             return;
         }
         deferredTicks = 0;
-        long pauseTicks = unfinished || Placement.isMetadataTight(pools) ? 1 + map.chunkCount() / CHUNKS_PER_TICK : REST_TICKS;
+        // A conversion has few chunks, but a step ranks each of their many unfilled copies.
+        long costTicks = Math.max(map.chunkCount() / CHUNKS_PER_TICK, map.missing().size() / CopyDesk.COPIES_PER_TICK);
+        long pauseTicks = unfinished || Placement.isMetadataTight(pools) ? 1 + costTicks : REST_TICKS;
         if (situation.equals(plannedFor) && ticksSinceStep < pauseTicks) {
             return;
         }

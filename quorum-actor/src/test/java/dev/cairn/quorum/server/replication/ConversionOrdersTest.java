@@ -2,13 +2,17 @@ package dev.cairn.quorum.server.replication;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.allocator.HolderId;
+import dev.cairn.block.Extent;
 import dev.cairn.chunks.Code;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerReply;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/// An operator gives further orders before a conversion has ended.
+/// Orders that meet an unfinished conversion or an aged volume.
 class ConversionOrdersTest {
     private static final long DISK_BYTES = PlacedVolume.GIB / 2;
 
@@ -41,6 +45,23 @@ class ConversionOrdersTest {
         assertThat(volume.state.pools().dataFree().blocks()).isPositive();
         assertThat(volume.report().hasUnconvertedBytes()).isFalse();
         assertThat(volume.report().getFewestDisks()).isEqualTo(3);
+    }
+
+    @Test
+    void the_gaps_of_an_aged_volume_do_not_swell_the_map() {
+        make("aabbcc", "2", 0);
+        var pools = volume.state.pools();
+        var mount = HolderId.mount(PlacedVolume.RID);
+        var files = pools.dataFree().toList().stream().flatMap(free -> free.pieces(8).stream()).limit(CopyDesk.SPLIT_EXTENTS_MAX / 3)
+                .map(piece -> new Extent(piece.start(), 1)).toList();
+        pools.grant(mount, List.of(), files);
+        files.forEach(file -> pools.useData(mount, file));
+        ask("4+2");
+        volume.plan();
+        assertThat(volume.map.missing().values().stream().mapToLong(ExtentSet::extents).sum())
+                .isBetween(CopyDesk.SPLIT_EXTENTS_MAX / 2L, CopyDesk.SPLIT_EXTENTS_MAX * 3L / 2);
+        volume.settle();
+        assertThat(volume.report().hasUnconvertedBytes()).isFalse();
     }
 
     @Test
