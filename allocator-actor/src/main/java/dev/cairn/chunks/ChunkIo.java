@@ -246,7 +246,8 @@ public final class ChunkIo {
     }
 
     long noteWaitForMap(Caller caller, List<VolumeDevice> away) throws DeviceException {
-        return noteWait(caller, away.isEmpty() ? "the chunk map" : describe(away.getFirst()) + ", which is out and has the only copy",
+        var needed = chunks().look(ChunkMap::hasParity) ? "a needed fragment or replica" : "the only copy";
+        return noteWait(caller, away.isEmpty() ? "the chunk map" : describe(away.getFirst()) + ", which is out and has " + needed,
                 List.of(), nowNanos());
     }
 

@@ -173,7 +173,7 @@ public final class ChunkedDevice implements BlockDevice {
             while (true) {
                 var step = chunks.next(flush);
                 if (chunks.hasLostWrites()) {
-                    throw new WritesLostException("every device that had some unflushed writes has failed or restarted");
+                    throw new WritesLostException("too many devices that had some unflushed writes have failed or restarted");
                 }
                 if (step.devices().isEmpty() && step.away().isEmpty()) {
                     return;
