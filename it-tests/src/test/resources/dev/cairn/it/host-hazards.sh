@@ -38,10 +38,10 @@ exit 8
 END
 chmod +x bin/smartctl
 cp -aL "$("$1/cairn" java-home)" jdk 2>/dev/null || test -x jdk/bin/java
-cp -p "$1/node/target/cairn-node.jar" node.jar
-for cache in aot command.aot; do ln -s "$1/node/target/cairn-node.$cache" node.$cache; done
+cp -p "$1/node/target/cairn-node.jar" cairn-node.jar
+for cache in aot command.aot; do ln -s "$1/node/target/cairn-node.$cache" cairn-node.$cache; done
 echo data >"$M/nightly"
-PATH=$W/bin:$PATH CAIRN_JAVA=$W/jdk CAIRN_JAR=$W/node.jar "$1/cairn" up --state "$S" --listen "127.0.0.1:$4" \
+PATH=$W/bin:$PATH CAIRN_JAVA=$W/jdk CAIRN_JAR=$W/cairn-node.jar "$1/cairn" up --state "$S" --listen "127.0.0.1:$4" \
     --device "$disk" --device b.img --device c.img "$M" >said 2>&1
 pid=$(sed -n 's/.*node pid \([0-9]*\).*/\1/p' said)
 grep 'the mount hides them' said
@@ -68,12 +68,12 @@ refused 'is full'
 rm system/filler
 
 step "a damaged JAR, a wrong setting and a renamed disk"
-mv node.jar sound.jar
-cp sound.jar node.jar
-at=$(grep -abo -m 1 'dev/cairn/fuse/calls/RequestPause.class' node.jar | head -n 1 | cut -d: -f1)
+mv cairn-node.jar sound.jar
+cp sound.jar cairn-node.jar
+at=$(grep -abo -m 1 'dev/cairn/fuse/calls/RequestPause.class' cairn-node.jar | head -n 1 | cut -d: -f1)
 dd if=/dev/zero of=node.jar bs=1 seek=$((at + 200)) count=512 conv=notrunc status=none
-refused 'node.jar is damaged'
-mv sound.jar node.jar
+refused 'cairn-node.jar is damaged'
+mv sound.jar cairn-node.jar
 refused 'need a heap of' -o cache=64G
 mv b.img moved.img
 refused 'b.img no longer leads'
