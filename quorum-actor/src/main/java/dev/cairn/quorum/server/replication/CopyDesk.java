@@ -245,8 +245,11 @@ final class CopyDesk {
                 .filter(copy -> !busy.contains(copy.device()));
     }
 
-    private long completeSources(Chunk chunk, Extent blocks) {
+    /// The former copies of a conversion do not catch up after an outage. So whatever they miss makes their whole chunk urgent.
+    private long completeSources(Role space, Extent first) {
         var map = maps.map();
+        var chunk = map.chunkAt(space, first.start());
+        var blocks = chunk.hasOtherCodeThan(chunk.widestK()) ? chunk.blocks() : first;
         return Losses.fatal(chunk.copies().stream().filter(copy -> map.isIn(copy) && !map.missesAny(copy, blocks)).toList(), copy -> copy);
     }
 
@@ -267,7 +270,7 @@ final class CopyDesk {
             var ranks = new TreeMap<Long, List<Copy>>();
             map.missing().forEach((copy, missing) -> {
                 var first = missing.within(0, Long.MAX_VALUE, 1).getFirst();
-                long sources = completeSources(map.chunkAt(copy.space(), first.start()), first);
+                long sources = completeSources(copy.space(), first);
                 ranks.computeIfAbsent(2 * sources + (copy.space() == Role.METADATA ? 0 : 1), _ -> new ArrayList<>()).add(copy);
             });
             ranks.values().forEach(equals -> Collections.shuffle(equals, new Random(map.version())));
@@ -316,7 +319,7 @@ final class CopyDesk {
                     : obtainable(rid, targets, sources, FragmentRules.blank(map, part, copy, missing).toList(), distance, phase);
         }
         return blocks.isEmpty() ? Optional.empty()
-                : Optional.of(new Candidate(copy, targets, blocks, completeSources(part, blocks.getFirst()), distance, phase));
+                : Optional.of(new Candidate(copy, targets, blocks, completeSources(copy.space(), blocks.getFirst()), distance, phase));
     }
 
     private ExtentSet share(long rid, Role space) {

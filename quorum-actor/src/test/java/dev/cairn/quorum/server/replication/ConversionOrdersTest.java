@@ -5,7 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.block.Extent;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Code;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerReply;
@@ -62,6 +64,35 @@ class ConversionOrdersTest {
                 .isBetween(CopyDesk.SPLIT_EXTENTS_MAX / 2L, CopyDesk.SPLIT_EXTENTS_MAX * 3L / 2);
         volume.settle();
         assertThat(volume.report().hasUnconvertedBytes()).isFalse();
+    }
+
+    @Test
+    void a_chunk_whose_former_replica_has_missed_a_write_is_converted_first() {
+        make("aabbcc", "2", 0.4);
+        ask("4+2");
+        volume.plan();
+        var chunk = List.copyOf(volume.map.chunksWithLeavingCopies()).get(3);
+        var gap = List.of(new Extent(chunk.blocks().start() + 64, 8));
+        var outage = ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(chunk.leaving().getFirst(), gap));
+        chunk.staying().forEach(fragment -> outage.addCleared(ChunkMap.message(fragment, gap)));
+        volume.maps.change(volume.draft, outage);
+        assertThat(volume.report().getFewestMachines()).isEqualTo(1);
+        volume.runJob();
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+    }
+
+    @Test
+    void a_disk_is_replaced_while_a_conversion_is_taken_back() {
+        make("aabbcc", "4+2", 0.3);
+        ask("2");
+        volume.runJob();
+        ask("4+2");
+        volume.add("a", DISK_BYTES);
+        assertThat(remove(0).hasRefused()).isFalse();
+        volume.settle();
+        assertThat(volume.map.device(0)).isNull();
+        assertThat(volume.report().hasUnconvertedBytes()).isFalse();
+        assertThat(volume.report().getFewestDisks()).isEqualTo(3);
     }
 
     @Test
