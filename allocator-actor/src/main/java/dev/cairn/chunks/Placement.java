@@ -435,8 +435,12 @@ public final class Placement {
             return;
         }
         var orphans = map.heldByAny(rest.stream().filter(copy -> !piece.added.contains(copy)).toList(), blocks).outside(blocks);
-        for (int i = 0; !orphans.isEmpty() && !Copy.areDecodable(rest.subList(0, i)); i++) {
-            change.addCleared(ChunkMap.message(rest.get(i), orphans));
+        for (int i = 0; !orphans.isEmpty() && i < rest.size(); i++) {
+            var copy = rest.get(i);
+            // A missing fragment may still be right, as that of an old image. Only the checksum can choose among them.
+            if (!Copy.areDecodable(rest.subList(0, i)) || (copy.isFragment() && map.isIn(copy) && !piece.added.contains(copy))) {
+                change.addCleared(ChunkMap.message(copy, orphans));
+            }
         }
         draft.set(piece, rest, List.of());
     }

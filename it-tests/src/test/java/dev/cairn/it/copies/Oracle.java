@@ -12,6 +12,7 @@ import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
 import java.util.ArrayList;
@@ -24,6 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.stream.IntStream;
 
 /// Knows from the journal what is committed and what the map says, and holds the disks to that.
 final class Oracle {
@@ -153,6 +155,7 @@ final class Oracle {
             var blocks = blocks();
             var before = blocks.stream().map(this::goodCopies).toList();
             var sound = blocks.stream().filter(block -> suffice(soundCopies(block).stream().filter(map::isIn).toList())).toList();
+            forfeit(delta);
             map.apply(delta);
             for (int i = 0; i < blocks.size(); i++) {
                 checkDrop(blocks.get(i), before.get(i));
@@ -173,6 +176,17 @@ final class Oracle {
                     throw new Violation(Kind.INVARIANT, "some block is missing in all copies of " + chunk);
                 }
             }
+        }
+    }
+
+    /// A forced removal lets fragments count that miss a block. They may hold anything, so they are taken as damaged.
+    private void forfeit(ChunkMapDelta delta) {
+        for (var cleared : map.devices().stream().anyMatch(VolumeDevice::getAbandoned) ? delta.getClearedList() : List.<CopyBlocks>of()) {
+            var copy = Copy.of(cleared.getCopy());
+            var orphans = new ExtentSet(Extent.of(cleared.getBlocksList()));
+            files.stream().flatMap(List::stream)
+                    .filter(block -> copy.isFragment() && orphans.contains(block.extent()) && !fragments.counted(block).contains(copy))
+                    .forEach(block -> IntStream.range(cell(copy, block.nr()), cell(copy, block.nr() + 1)).forEach(disk(copy)::rot));
         }
     }
 

@@ -10,6 +10,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Code;
 import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Placement;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.CopyPolicy;
@@ -100,6 +101,23 @@ class FragmentRepairTest {
             pools.grant(HolderId.mount(RID), List.of(), blocks);
             blocks.forEach(one -> pools.useData(HolderId.mount(RID), one));
         }
+    }
+
+    /// The fragment of an old image mostly has the right bytes. Repair must not replace it by a decoding of stale ones.
+    @Test
+    void a_forced_removal_leaves_it_to_the_checksums_which_missing_fragments_are_right() {
+        volume.settle();
+        var all = fragments();
+        var block = new Extent(9, 1);
+        foundBad(List.of(all.get(1), all.getLast()), block, false);
+        int dead = all.getFirst().device();
+        volume.setOut(dead, true);
+        volume.add(volume.map.device(dead).getNodeId(), 128 * MIB);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(dead).setForce(true)).hasRefused()).isFalse();
+
+        var step = Placement.plan(volume.map, volume.state.pools(), 0);
+        assertThat(step.change().getClearedList())
+                .containsAll(all.stream().skip(1).map(copy -> ChunkMap.message(copy, List.of(block))).toList());
     }
 
     @Test
