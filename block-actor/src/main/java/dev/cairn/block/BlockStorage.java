@@ -26,7 +26,6 @@ final class BlockStorage {
     private static final Duration STUCK = Duration.ofSeconds(5);
     /// The latency is a moving average over about so many calls.
     private static final int LATENCY_CALLS = 32;
-    /// No fence may refuse a write-back, because the writes of all users wait for it.
     private static final DeviceCall WRITE_BACK = new DeviceCall(new DeviceUser(0, 0), new DeviceOperation.StartWriteBack(), Duration.ZERO);
 
     /// A `then` is called once, and must not block.

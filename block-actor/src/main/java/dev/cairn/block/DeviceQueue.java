@@ -82,7 +82,8 @@ final class DeviceQueue {
 
     /// Null if the call is admitted.
     private DeviceException refusal(DeviceCall call) {
-        if (isFenced(call)) {
+        // No fence may refuse a write-back, because the writes of all users wait for it.
+        if (isFenced(call) && !(call.operation() instanceof DeviceOperation.StartWriteBack)) {
             return new FencedException("%s: mount %016x is fenced (epoch %d)".formatted(name, call.user().rid(), call.user().epoch()));
         }
         if (call.mapVersion() < mapVersionMin) {

@@ -24,6 +24,8 @@ final class IoScheduler {
     private static final long SLICE_NANOS_MAX = Duration.ofMillis(500).toNanos();
     /// A round begins with this part of a window.
     private static final int WINDOW_PER_ROUND_MIN = 8;
+    /// A stream's largest calls are about 1 MiB, and one of them is enough.
+    private static final long ROUND_BYTES_MIN = 768 << 10;
     /// The elevator can sort only reads that still wait. Beside a round, reads need a whole window for their share of the disk.
     private static final int WINDOW_PER_SORTED_READS = 4;
     /// Writes within one such region cost one seek.
@@ -97,7 +99,12 @@ final class IoScheduler {
     private boolean mayDirty(DeviceOperation write, boolean flushWaits) {
         // Small writes need a bound too, because a program can make a stream of them.
         return write.priority() == IoPriority.INTERACTIVE ? !hasDirtyWindows(2)
-                : !flushWaits && !hasDirtyWindows(1) && inFlight(write).calls < CALLS_MAX;
+                : !flushWaits && fitsDirtyWindow(write) && inFlight(write).calls < CALLS_MAX;
+    }
+
+    /// A write may wait only for a round that is due.
+    private boolean fitsDirtyWindow(DeviceOperation write) {
+        return !isRoundDue() || (!hasDirtyWindows(1) && dirty.bytes + write.bytes() <= windowBytes());
     }
 
     private boolean mayTransfer(DeviceOperation operation) {
@@ -131,7 +138,7 @@ final class IoScheduler {
     }
 
     private boolean isRoundDue() {
-        return dirty.bytes >= Math.max(WINDOW_BYTES_MIN, windowBytes() / WINDOW_PER_ROUND_MIN) || hasDirtyWindows(1);
+        return dirty.bytes >= Math.max(ROUND_BYTES_MIN, windowBytes() / WINDOW_PER_ROUND_MIN) || hasDirtyWindows(1);
     }
 
     boolean wantsWriteBack() {

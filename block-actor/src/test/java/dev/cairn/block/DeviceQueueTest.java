@@ -139,6 +139,7 @@ class DeviceQueueTest {
         queue.fence(1, 1, () -> {});
         assertThat(held.started).isFalse();
         assertThat(held.failure).isInstanceOf(FencedException.class);
+        assertThat(new Call(1, new DeviceOperation.StartWriteBack(), 0).submit().started).as("other users need it").isTrue();
     }
 
     private boolean isBusyAfter(long seconds, DeviceOperation done) {

@@ -95,7 +95,7 @@ final class WriteBehind extends ForwardingDevice {
 
     private final Writer writer;
     private final LongSupplier clockNanos;
-    private final Throughput throughput = new Throughput(2L * BATCH_BYTES_MAX, WINDOW_BYTES_MAX);
+    private final Throughput throughput = new Throughput(2L * (BATCH_BYTES_MAX + ALIGNMENT_BYTES), WINDOW_BYTES_MAX);
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition ended = lock.newCondition();
     /// Those that are not written yet, the oldest first.
@@ -132,7 +132,7 @@ final class WriteBehind extends ForwardingDevice {
         try {
             var before = queuedBefore(byteOffset);
             if (IoPriority.of(from.byteSize() + (before == null ? 0 : before.bytes)) == IoPriority.STREAM) {
-                awaitWindow();
+                awaitWindow(from.byteSize());
             }
             long headBytes = Math.max(0, from.byteSize() - (byteOffset + from.byteSize()) % ALIGNMENT_BYTES);
             if (closed || first(batch -> batch.failure != null) != null || !append(byteOffset, from.asSlice(0, headBytes))) {
@@ -151,9 +151,9 @@ final class WriteBehind extends ForwardingDevice {
         return batches.size() > OPEN_BATCHES_MAX && batches.stream().filter(Batch::isHeld).count() > OPEN_BATCHES_MAX;
     }
 
-    private void awaitWindow() {
+    private void awaitWindow(long bytes) {
         try {
-            for (long nanos = windowWaitNanos(); nanos > 0 && !closed; nanos = windowWaitNanos()) {
+            for (long nanos = windowWaitNanos(bytes); nanos > 0 && !closed; nanos = windowWaitNanos(bytes)) {
                 var _ = ended.awaitNanos(nanos);
             }
         } catch (InterruptedException _) {
@@ -163,16 +163,16 @@ final class WriteBehind extends ForwardingDevice {
     }
 
     /// 0 if the window has room; otherwise the time after which all running batches count as stalled.
-    private long windowWaitNanos() {
+    private long windowWaitNanos(long newBytes) {
         long nowNanos = clockNanos.getAsLong();
-        long bytes = 0;
+        long bytes = newBytes;
         long waitNanos = 0;
         for (var batch : batches) {
             long leftNanos = batch.state == State.RUNNING ? batch.sinceNanos + STALL_NANOS - nowNanos : 0;
             waitNanos = Math.max(waitNanos, leftNanos);
             bytes += leftNanos < 0 || batch.isHeld() ? 0 : batch.bytes;
         }
-        return bytes >= throughput.within(WINDOW_NANOS) || allocatedBytes >= WINDOW_BYTES_MAX ? waitNanos : 0;
+        return bytes > throughput.within(WINDOW_NANOS) || allocatedBytes >= WINDOW_BYTES_MAX ? waitNanos : 0;
     }
 
     private Batch queuedBefore(long byteOffset) {

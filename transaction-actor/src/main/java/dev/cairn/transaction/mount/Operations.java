@@ -398,6 +398,11 @@ final class Operations {
         waiters.forEach(this::resume);
     }
 
+    /// Whether an operation keeps this lock while it waits for another one.
+    boolean isKeptByWaiter(Lock lock) {
+        return lock.used() && waitingForLock.values().stream().flatMap(List::stream).anyMatch(waiter -> waiter.lacking().keeps(lock));
+    }
+
     List<Parked> waitingFor(Lock lock, Predicate<Operation> which) {
         var waiters = waitingForLock.get(lock);
         return waiters == null ? List.of() : waiters.stream().filter(waiter -> which.test(waiter.operation())).toList();

@@ -55,6 +55,7 @@ final class Revocations {
     void revoke(RevokeLock revoke) {
         var lock = transactions.locks.get(LockClient.id(revoke.getName()));
         if (lock.questions > 0) lock.holdTime.used(effects.nowNanos);
+        if (lock.held == LockMode.READ && operations.isKeptByWaiter(lock)) lock.holdTime.postpone(effects.nowNanos);
         var stays = lock.holdTime.remaining(effects.nowNanos);
         if (stays.isPositive() && !lock.revoked && lock.held != null && revoke.getSeq() == lock.seq) {
             effects.after(stays, () -> revoke(revoke));

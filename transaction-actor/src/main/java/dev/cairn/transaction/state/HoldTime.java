@@ -12,11 +12,12 @@ public final class HoldTime {
     private static final int HOLD_PER_WAIT = 2;
     /// The pause between two calls of a program that still counts as use.
     private static final long IDLE_NANOS_MIN = 500_000;
-    private static final long IDLE_NANOS_MAX = Duration.ofMillis(5).toNanos();
     private static final int WAIT_PER_IDLE = 16;
+    private static final long POSTPONED_NANOS_MAX = Duration.ofMillis(500).toNanos();
 
     private long askedAtNanos;
     private long grantedAtNanos;
+    private long postponedNanos;
     /// Negative while the lock has never been granted, such as one that came with inode numbers.
     private long waitedNanos = -1;
     private long usedAtNanos;
@@ -28,6 +29,7 @@ public final class HoldTime {
     void granted(long nowNanos) {
         waitedNanos = Math.clamp(nowNanos - askedAtNanos, 0, HOLD_NANOS_MAX);
         grantedAtNanos = nowNanos;
+        postponedNanos = 0;
         usedAtNanos = nowNanos;
     }
 
@@ -35,11 +37,18 @@ public final class HoldTime {
         usedAtNanos = nowNanos;
     }
 
+    /// An operation keeps the lock while it waits for another one, so the lock's time begins later. Otherwise `ls -l` would lose the
+    /// directory's lock whenever it gets a file's, and each of its calls would cost the writers a commit.
+    public void postpone(long nowNanos) {
+        postponedNanos = Math.min(nowNanos - grantedAtNanos, POSTPONED_NANOS_MAX);
+        usedAtNanos = nowNanos;
+    }
+
     /// How long the lock stays without a further use. It has to go unless that is positive.
     public Duration remaining(long nowNanos) {
         long holdNanos = Math.clamp(HOLD_PER_WAIT * waitedNanos, HOLD_NANOS_MIN, HOLD_NANOS_MAX);
-        long idleNanos = Math.clamp(waitedNanos / WAIT_PER_IDLE, IDLE_NANOS_MIN, IDLE_NANOS_MAX);
+        long idleNanos = Math.max(waitedNanos / WAIT_PER_IDLE, IDLE_NANOS_MIN);
         return waitedNanos < 0 ? Duration.ZERO
-                : Duration.ofNanos(Math.min(holdNanos - (nowNanos - grantedAtNanos), idleNanos - (nowNanos - usedAtNanos)));
+                : Duration.ofNanos(Math.min(postponedNanos + holdNanos - (nowNanos - grantedAtNanos), idleNanos - (nowNanos - usedAtNanos)));
     }
 }

@@ -82,7 +82,7 @@ public final class Prerequisites {
         }
     }
 
-    boolean keeps(Lock lock) {
+    public boolean keeps(Lock lock) {
         return locks.contains(lock);
     }
 

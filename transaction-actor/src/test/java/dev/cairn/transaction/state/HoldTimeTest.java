@@ -35,7 +35,18 @@ class HoldTimeTest {
     @Test
     void a_lock_goes_soon_after_its_last_use() {
         assertThat(heldMillis(15, 1)).isOne();
-        assertThat(heldMillis(60_000, 1)).isEqualTo(5);
+        assertThat(heldMillis(60_000, 1)).isEqualTo(13);
+    }
+
+    @Test
+    void a_lock_outlasts_the_wait_for_the_next_one_but_not_endless_such_waits() {
+        var time = new HoldTime();
+        time.asked(-200 * MILLI);
+        time.granted(0);
+        time.postpone(300 * MILLI);
+        assertThat(time.remaining(305 * MILLI)).isPositive();
+        time.postpone(700 * MILLI);
+        assertThat(time.remaining(700 * MILLI)).isZero();
     }
 
     @Test
