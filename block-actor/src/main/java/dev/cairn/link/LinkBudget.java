@@ -29,6 +29,10 @@ public final class LinkBudget {
         return true;
     }
 
+    synchronized long takenBytes() {
+        return bytes;
+    }
+
     synchronized void give(long taken) {
         bytes -= taken;
     }

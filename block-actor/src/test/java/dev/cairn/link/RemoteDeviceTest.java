@@ -14,6 +14,7 @@ import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.ForwardingDevice;
+import dev.cairn.block.IoPriority;
 import dev.cairn.block.ShutOutException;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.block.simulated.SimulatedDevice;
@@ -57,6 +58,7 @@ class RemoteDeviceTest {
     private static final DeviceUser MOUNT = new DeviceUser(1, 1);
     private static final int BLOCK = 4096, BUDGET_MIB = 8;
 
+    private final ConcurrentLinkedQueue<LinkBudget> budgets = new ConcurrentLinkedQueue<>();
     private final SimulatedDevice medium = SimulatedDevice.create("disk", BLOCK, 4096);
     private volatile CountDownLatch stall;         // what the next write waits for
     private final DeviceGate gate = DeviceGate.start(KIT.system(), new ForwardingDevice(medium) {
@@ -98,7 +100,7 @@ class RemoteDeviceTest {
     private void serve(DeviceGate gate, boolean shared) throws IOException {
         var node = DeviceSession.newBuilder().setNodeIncarnation(++starts).build();
         var service = new DeviceService(DeviceGate.start(KIT.system(), SimulatedDevice.create("meta", 65536, 16)), gate, Optional.of(node).filter(_ -> shared), this::admits,
-                () -> new LinkBudget(BUDGET_MIB << 20), labelBytes);
+                this::newBudget, labelBytes);
         server = LinkServer.start(settings(Map.of(DeviceService.NUMBER, service)), new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
         if (proxy == null) proxy = new CuttingProxy(server.port());
         else proxy.aim(server.port());
@@ -419,19 +421,30 @@ class RemoteDeviceTest {
         assertThat(medium.history().stream().map(event -> ((SimulatedDevice.Write) event).bytes()[0])).endsWith((byte) 1, (byte) 2);
     }
 
+    private LinkBudget newBudget() {
+        var budget = new LinkBudget(BUDGET_MIB << 20);
+        budgets.add(budget);
+        return budget;
+    }
+
+    /// Running and waiting calls both take memory.
+    private long takenMebibytes() {
+        return budgets.stream().mapToLong(LinkBudget::takenBytes).max().orElse(0) >> 20;
+    }
+
     @Test
     void a_stalled_device_holds_up_no_other_device_on_the_same_link() throws Exception {
         server.close();
         var held = new LinkedBlockingQueue<Runnable>();
         serve(DeviceGate.start(KIT.system(), medium, held::add), false);
         var data = DeviceGate.start(KIT.system(), "data", BLOCK, user -> open(user, Duration.ofSeconds(20)));
-        var write = new DeviceCall(MOUNT, new DeviceOperation.Write(0, filled(256, 7)), Duration.ZERO);
+        var write = new DeviceCall(MOUNT, new DeviceOperation.Write(0, filled(256, 7), false, IoPriority.INTERACTIVE), Duration.ZERO);
         var writes = IntStream.range(0, 100).mapToObj(_ -> data.ask(write)).toList();
-        await().atMost(Duration.ofSeconds(60)).until(() -> held.size() >= BUDGET_MIB / 2);
+        await().atMost(Duration.ofSeconds(60)).until(() -> takenMebibytes() >= BUDGET_MIB / 2);
 
         new RemoteDevice(client, Role.METADATA, MOUNT, Duration.ofSeconds(20)).write(0, filled(256, 1));
 
-        assertThat(held).hasSizeLessThanOrEqualTo(BUDGET_MIB);
+        assertThat(takenMebibytes()).isLessThanOrEqualTo(BUDGET_MIB);
         await().atMost(Duration.ofSeconds(60)).pollInterval(Duration.ofMillis(5)).until(() -> {
             for (var call = held.poll(); call != null; call = held.poll()) call.run();
             return writes.stream().allMatch(CompletableFuture::isDone);
@@ -455,7 +468,7 @@ class RemoteDeviceTest {
             }));
             Thread.ofPlatform().daemon().start(writes.getLast());
         }
-        await().during(Duration.ofMillis(500)).atMost(Duration.ofSeconds(60)).until(() -> held.size() == BUDGET_MIB);
+        await().during(Duration.ofMillis(500)).atMost(Duration.ofSeconds(60)).until(() -> takenMebibytes() == BUDGET_MIB);
         await().atMost(Duration.ofSeconds(60)).until(() -> {
             for (var call = held.poll(); call != null; call = held.poll()) call.run();
             return writes.stream().allMatch(FutureTask::isDone);
