@@ -13,6 +13,9 @@ public final class HoldTime {
     /// The pause between two calls of a program that still counts as use.
     private static final long IDLE_NANOS_MIN = 500_000;
     private static final int WAIT_PER_IDLE = 16;
+    /// After such a wait the machines are busy, and a program may get no CPU for a while between two calls.
+    private static final long LONG_WAIT_NANOS = Duration.ofMillis(100).toNanos();
+    private static final long IDLE_NANOS_MAX = Duration.ofMillis(25).toNanos();
     private static final long POSTPONED_NANOS_MAX = Duration.ofMillis(500).toNanos();
 
     private long askedAtNanos;
@@ -47,8 +50,9 @@ public final class HoldTime {
     /// How long the lock stays without a further use. It has to go unless that is positive.
     public Duration remaining(long nowNanos) {
         long holdNanos = Math.clamp(HOLD_PER_WAIT * waitedNanos, HOLD_NANOS_MIN, HOLD_NANOS_MAX);
-        long idleNanos = Math.max(waitedNanos / WAIT_PER_IDLE, IDLE_NANOS_MIN);
+        long idleNanos = waitedNanos >= LONG_WAIT_NANOS ? IDLE_NANOS_MAX : Math.max(waitedNanos / WAIT_PER_IDLE, IDLE_NANOS_MIN);
+        long heldNanos = nowNanos - grantedAtNanos - postponedNanos;
         return waitedNanos < 0 ? Duration.ZERO
-                : Duration.ofNanos(Math.min(postponedNanos + holdNanos - (nowNanos - grantedAtNanos), idleNanos - (nowNanos - usedAtNanos)));
+                : Duration.ofNanos(Math.min(holdNanos - heldNanos, idleNanos - (nowNanos - usedAtNanos)));
     }
 }

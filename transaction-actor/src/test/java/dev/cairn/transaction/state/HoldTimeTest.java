@@ -35,7 +35,7 @@ class HoldTimeTest {
     @Test
     void a_lock_goes_soon_after_its_last_use() {
         assertThat(heldMillis(15, 1)).isOne();
-        assertThat(heldMillis(60_000, 1)).isEqualTo(13);
+        assertThat(heldMillis(60_000, 1)).isEqualTo(25);
     }
 
     @Test
