@@ -71,7 +71,7 @@ step "a damaged JAR, a wrong setting and a renamed disk"
 mv cairn-node.jar sound.jar
 cp sound.jar cairn-node.jar
 at=$(grep -abo -m 1 'dev/cairn/fuse/calls/RequestPause.class' cairn-node.jar | head -n 1 | cut -d: -f1)
-dd if=/dev/zero of=node.jar bs=1 seek=$((at + 200)) count=512 conv=notrunc status=none
+dd if=/dev/zero of=cairn-node.jar bs=1 seek=$((at + 200)) count=512 conv=notrunc status=none
 refused 'cairn-node.jar is damaged'
 mv sound.jar cairn-node.jar
 refused 'need a heap of' -o cache=64G
