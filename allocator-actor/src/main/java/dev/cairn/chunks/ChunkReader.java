@@ -20,6 +20,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
+import java.util.stream.Stream;
 
 /// The reads of a [ChunkedDevice]. A read goes to one replica or to k fragments, if possible on this node. When a copy fails or is
 /// slow, the next one is asked. The server hears of a bad copy only when the reader's check has accepted what others have given.
@@ -132,7 +133,16 @@ final class ChunkReader {
     }
 
     private void pause(Route route) throws DeviceException {
-        io.pauseFor(route != null && route.targets().isEmpty() ? route.away().stream().map(Target::device).toList() : List.of());
+        if (route == null || route.targets().isEmpty()) {
+            io.pauseFor(route == null ? List.of() : route.away().stream().map(Target::device).toList());
+            return;
+        }
+        // The answers to reads that were left behind wake this thread too. A retry for each would leave ever more of them behind.
+        long retryAtNanos = io.nowNanos() + io.noteWaitForMap(io.thisThread(), List.of());
+        io.await(() -> {
+            long earlyNanos = retryAtNanos - io.nowNanos();
+            return earlyNanos > 0 && io.chunks().version() == route.version() ? earlyNanos : ChunkIo.Steps.DONE;
+        });
     }
 
     Findings readChecked(CheckedRead read) throws DeviceException {
@@ -219,8 +229,21 @@ final class ChunkReader {
         }
     }
 
+    /// Before the server hears of a rotten fragment, a job may compute from it those that this read has found missing. The rotten one
+    /// would then be healed from those, and all would stay wrong. The report changes nothing for a fragment that is still missing.
+    private void distrustMissing(Route route, Copy rotten, Extent blocks) {
+        var counted = Stream.concat(route.targets().stream(), route.away().stream()).map(Target::copy).toList();
+        io.chunks().look(map -> map.chunks(space, blocks)).stream().flatMap(chunk -> chunk.copies().stream())
+                .filter(copy -> copy.k() == rotten.k() && !counted.contains(copy)).forEach(copy -> io.chunks().foundDamaged(copy, blocks));
+    }
+
     private Findings conclude(Route route, CopyReads reads, CopyComparison copies) throws DeviceException {
-        int healed = copies.forEachHealable(route.blocks().start(), io.chunks()::foundDamaged);
+        int healed = copies.forEachHealable(route.blocks().start(), (copy, blocks) -> {
+            io.chunks().foundDamaged(copy, blocks);
+            if (copy.isFragment() && !route.complete() && !reads.unreadable().contains(copy)) {
+                distrustMissing(route, copy, blocks);
+            }
+        });
         var failure = reads.failure();
         if (copies.isAllGood()) {
             reads.unreadable().forEach(copy -> foundUnreadable(copy, route.blocks()));

@@ -12,6 +12,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
+import dev.cairn.block.FencedException;
 import dev.cairn.block.PartialBlockException;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.block.simulated.SimulatedDevice;
@@ -58,9 +59,12 @@ class FragmentsTest {
     private final ChunkIo io = new ChunkIo(chunks, device -> new Access(device.getNr()), new DeviceUser(1, 1), () -> true, clock);
     private final BlockDevice space = io.device(Role.DATA);
     private int stalledNr = -1;
+    /// Until then, device 0 wants a newer map.
+    private long refusesUntilNanos;
 
     private static final class Clock implements Waiting {
         long nanos;
+        long parkNanosMax = Long.MAX_VALUE;
 
         @Override
         public long nowNanos() {
@@ -69,7 +73,7 @@ class FragmentsTest {
 
         @Override
         public void park(long forNanos) {
-            nanos += forNanos;
+            nanos += Math.min(forNanos, parkNanosMax);
             assertThat(Duration.ofNanos(nanos)).as("the wait").isLessThan(Duration.ofMinutes(1));
         }
 
@@ -86,6 +90,9 @@ class FragmentsTest {
 
         @Override
         public CompletableFuture<Void> ask(DeviceCall call) {
+            if (nr == 0 && clock.nanos < refusesUntilNanos) {
+                return CompletableFuture.failedFuture(new FencedException("the map is too old"));
+            }
             if (nr != stalledNr) {
                 return DeviceAccess.direct(devices.get(nr)).ask(call);
             }
@@ -157,6 +164,31 @@ class FragmentsTest {
                 .addAllAlso(Copy.messages(targets.subList(1, targets.size()))).setVerifiedLater(true).build(), 0, _ -> {});
         targets.forEach(copy -> change(ChunkMapDelta.newBuilder().addCleared(ChunkMap.message(copy, Extent.of(ended.getCopiedList())))));
         return ended;
+    }
+
+    @Test
+    void a_reader_that_is_woken_early_does_not_pile_up_reads_while_its_map_is_too_old() throws DeviceException {
+        store(FRAGMENTS);
+        stalledNr = 1;
+        refusesUntilNanos = clock.nanos + Duration.ofMillis(100).toNanos();
+        clock.parkNanosMax = 100_000;
+        assertThat(read(false).accepted()).isTrue();
+        unanswered.forEach(reply -> reply.complete(null));
+        assertThat(unanswered).hasSizeBetween(2, 25);
+    }
+
+    @Test
+    void a_fragment_that_is_computed_from_rot_before_its_report_is_healed_too() throws DeviceException {
+        store(FRAGMENTS);
+        rot(FRAGMENTS.getFirst(), 105, 7);
+        miss(List.of(FRAGMENTS.get(4)), BLOCKS);
+        read(false);
+        fill(List.of(FRAGMENTS.get(4)));
+
+        var reported = blamed();
+        miss(reported, BLOCKS);
+        reported.forEach(copy -> fill(List.of(copy)));
+        assertThat(read(true)).isEqualTo(Findings.GOOD);
     }
 
     @ParameterizedTest
