@@ -19,10 +19,11 @@ def files_below(directory: Path) -> Iterator[Path]:
         yield from filter(Path.is_file, (Path(parent, name) for name in names))
 
 
-def drop_pages(directory: Path) -> None:
-    subprocess.run(["sync", "--file-system", directory], check=True)
+def drop_pages(directory: Path, *, flush: bool) -> None:
     for path in files_below(directory):
         with suppress(FileNotFoundError), path.open("rb", buffering=0) as file:
+            if flush:
+                os.fdatasync(file)
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
@@ -31,10 +32,10 @@ def main() -> None:
     subprocess.run(["sync", directory], check=True)
     if (home / "cephfs").exists():
         subprocess.run([Path(__file__).with_name("cephfs.sh"), "drop", home / "cephfs"], check=True, stdout=subprocess.DEVNULL)
-    drop_pages(home)
+    drop_pages(home, flush=True)
     # This walk also gives a new client the names and attributes that the others still have.
     for tree in directory.glob("fsbench.*"):
-        drop_pages(tree)
+        drop_pages(tree, flush=False)
 
 
 if __name__ == "__main__":
