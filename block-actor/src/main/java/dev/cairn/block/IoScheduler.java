@@ -15,10 +15,11 @@ import org.jspecify.annotations.Nullable;
 /// medium. A round is a write-back, or a flush that has come in its place.
 @NullMarked
 final class IoScheduler {
-    static final long SLICE_NANOS = Duration.ofMillis(80).toNanos();
+    /// With 80 ms, streams lost a third of their speed on slow disks.
+    private static final long SLICE_NANOS = Duration.ofMillis(130).toNanos();
     static final long WINDOW_BYTES_MIN = 1 << 20;
     /// A call on a link may also wait for one slice at the disk.
-    private static final long LINK_SLICE_NANOS = SLICE_NANOS * 3 / 2;
+    private static final long LINK_SLICE_NANOS = Duration.ofMillis(150).toNanos();
     /// A device whose flushes are slow by themselves gets a longer slice, so that they take only this part of its time.
     private static final int SLICE_PER_FLUSH = 8;
     private static final long SLICE_NANOS_MAX = Duration.ofMillis(500).toNanos();
@@ -30,6 +31,7 @@ final class IoScheduler {
     private static final int WINDOW_PER_SORTED_READS = 4;
     /// Writes within one such region cost one seek.
     private static final long REGION_BYTES = 1 << 20;
+    private static final int PLACES_MAX = 5;
     private static final int WINDOW_SEEKS_MIN = 16;
     private static final int STREAM_BYTES_PER_BACKGROUND_BYTE = 4;
     /// For streams, and again for background work. The other threads stay free for interactive calls.
@@ -46,6 +48,8 @@ final class IoScheduler {
     private static final class Dirty {
         final Set<Long> regions = new HashSet<>();
         long bytes;
+        /// The places where large writes begin apart from all others.
+        int places;
         boolean hasStream;
     }
 
@@ -104,7 +108,7 @@ final class IoScheduler {
 
     /// A write may wait only for a round that is due.
     private boolean fitsDirtyWindow(DeviceOperation write) {
-        return !isRoundDue() || (!hasDirtyWindows(1) && dirty.bytes + write.bytes() <= windowBytes());
+        return !isRoundDue() || (!hasDirtyWindows(1) && dirty.bytes + write.bytes() <= bytes.within(roundNanos()));
     }
 
     private boolean mayTransfer(DeviceOperation operation) {
@@ -134,7 +138,12 @@ final class IoScheduler {
 
     /// A hard disk needs as long for a hundred scattered blocks as for a hundred megabytes.
     private boolean hasDirtyWindows(int count) {
-        return dirty.bytes >= count * windowBytes() || dirty.regions.size() >= count * seeks.within(sliceNanos);
+        return dirty.bytes >= count * bytes.within(roundNanos()) || dirty.regions.size() >= count * seeks.within(roundNanos());
+    }
+
+    /// Each further stream costs a seek in each round, and a third of a slice keeps that a small part of the time.
+    private long roundNanos() {
+        return sliceNanos + Math.clamp(dirty.places - 1L, 0, PLACES_MAX - 1) * SLICE_NANOS / 3;
     }
 
     private boolean isRoundDue() {
@@ -161,7 +170,11 @@ final class IoScheduler {
         }
         if (isLocal && operation instanceof DeviceOperation.Write write) {
             dirty.bytes += write.bytes();
-            dirty.regions.add(write.byteOffset() / REGION_BYTES);
+            long region = write.byteOffset() / REGION_BYTES;
+            if (dirty.regions.add(region) && write.priority() != IoPriority.INTERACTIVE && !dirty.regions.contains(region - 1)
+                    && !dirty.regions.contains(region + 1)) {
+                dirty.places++;
+            }
             dirty.hasStream |= write.priority() == IoPriority.STREAM;
         }
         if (emptiesCache(operation)) {

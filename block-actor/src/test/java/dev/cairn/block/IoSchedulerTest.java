@@ -184,9 +184,18 @@ class IoSchedulerTest {
             nanosPerByte = speed;
             measure();
             assertThat(stream.shareOfDevice()).isGreaterThan(0.9);
-            assertThat(reads.longestMillis).isLessThan(120);
-            assertThat(fsyncs.longestMillis).isLessThan(240);
+            assertThat(reads.longestMillis).isLessThan(150);
+            assertThat(fsyncs.longestMillis).isLessThan(300);
         }
+    }
+
+    @RepeatedTest(SEEDS)
+    void four_streams_lose_little_to_seeks() {
+        for (long start : List.of(1L << 32, 2L << 32, 3L << 32, 4L << 32)) {
+            new Program(1, MILLISECOND, nr -> new DeviceOperation.Write(start + nr * piece.byteSize(), piece, false, STREAM));
+        }
+        measure();
+        assertThat(programs.stream().mapToDouble(Program::shareOfDevice).sum()).isGreaterThan(0.88);
     }
 
     @RepeatedTest(SEEDS)
@@ -195,8 +204,8 @@ class IoSchedulerTest {
         var fsyncs = fsyncs(1, 500);
         writer(STREAM);
         measure();
-        assertThat(fsyncs.longestMillis).isLessThan(450);
-        assertThat(scattered.longestMillis).isLessThan(450);
+        assertThat(fsyncs.longestMillis).isLessThan(600);
+        assertThat(scattered.longestMillis).isLessThan(600);
     }
 
     @RepeatedTest(SEEDS)
@@ -210,7 +219,7 @@ class IoSchedulerTest {
         measure();
         assertThat(background.shareOfDevice()).isBetween(0.15, 0.25);
         assertThat(stream.shareOfDevice()).isGreaterThan(0.7);
-        assertThat(reads.longestMillis).isLessThan(160);
+        assertThat(reads.longestMillis).isLessThan(200);
     }
 
     @RepeatedTest(SEEDS)
@@ -219,7 +228,7 @@ class IoSchedulerTest {
         var fsyncs = fsyncs(4, 1);
         measure();
         assertThat(bulk).allSatisfy(program -> assertThat(program.shareOfDevice()).isGreaterThan(0.08));
-        assertThat(fsyncs.longestMillis).isLessThan(600);
+        assertThat(fsyncs.longestMillis).as("two rounds, each beside two windows of reads").isLessThan(6 * 130);
     }
 
     @RepeatedTest(SEEDS)
@@ -251,6 +260,6 @@ class IoSchedulerTest {
         var reads = smallReads();
         measure();
         assertThat(stream.shareOfDevice()).isGreaterThan(0.95);
-        assertThat(reads.longestMillis).isLessThan(160);
+        assertThat(reads.longestMillis).isLessThan(200);
     }
 }

@@ -36,7 +36,9 @@ final class WriteBehind extends ForwardingDevice {
     private static final Logger LOG = LoggerFactory.getLogger(WriteBehind.class);
     private static final int BATCH_BYTES_MAX = 1 << 20;
     /// A commit waits for the buffer, so streams may fill it only with what the devices take in this time.
-    private static final long WINDOW_NANOS = Duration.ofMillis(100).toNanos();
+    private static final long WINDOW_NANOS = Duration.ofMillis(60).toNanos();
+    /// Three of the kernel's writes, and their unaligned ends.
+    private static final int WINDOW_BYTES_MIN = 1600 << 10;
     /// The rest of the buffer is for the write that crosses this bound, and for small writes.
     private static final int WINDOW_BYTES_MAX = 8 << 20;
     /// Fewer queued bytes, in at most so many batches, wait for more bytes or for the flush.
@@ -95,7 +97,7 @@ final class WriteBehind extends ForwardingDevice {
 
     private final Writer writer;
     private final LongSupplier clockNanos;
-    private final Throughput throughput = new Throughput(2L * (BATCH_BYTES_MAX + ALIGNMENT_BYTES), WINDOW_BYTES_MAX);
+    private final Throughput throughput = new Throughput(WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition ended = lock.newCondition();
     /// Those that are not written yet, the oldest first.

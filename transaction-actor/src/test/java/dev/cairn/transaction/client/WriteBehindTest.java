@@ -244,7 +244,7 @@ class WriteBehindTest {
 
     @Test
     void a_stream_gets_as_much_of_the_buffer_as_the_devices_take_in_a_short_time() throws Exception {
-        assertThat(mebibytesBufferedAt(Duration.ofMillis(50))).isBetween(2, 3);
+        assertThat(mebibytesBufferedAt(Duration.ofMillis(25))).isEqualTo(2);
         assertThat(mebibytesBufferedAt(Duration.ofMillis(5))).isEqualTo(8);
     }
 
