@@ -111,7 +111,7 @@ cluster() {
 }
 
 is_repairing() {
-    [[ $("$cairn" status --state "$at/state0") == *$'\nrepair '* ]]
+    [[ $("$cairn" status --state "$at/state0") =~ $'\n'(repair|converting)' ' ]]
 }
 
 start_copies() {
