@@ -18,7 +18,7 @@ import rebuild
 import streams
 from scrub import DISK_MBPS, DISKS, MIB, Cluster, cairn, run
 
-BLOCK, ROUNDS = 4096, 3
+BLOCK, ROUNDS = 4096, 5
 PIECE = os.urandom(MIB)
 Figure = tuple[str, float, float]
 
@@ -62,7 +62,8 @@ def large(cluster: Cluster) -> Iterator[Figure]:
     for call_bytes in MIB, 10240:    # the latter is tar's
         written = timed(cluster, "a stream", lambda: write(file, 256, call_bytes))[1]
         yield f"bytes of a stream per byte on the disks, calls of {call_bytes}", 256 / written, 1 / 1.6
-        streams.read(file, 0)
+        for _ in range(ROUNDS):    # until the JVM has compiled the reads
+            streams.read(file, 0)
         file.unlink()
     for job, count, target in (write, 1, 3), (write, 4, 2.6), (streams.read, 1, 3), (streams.read, 4, 3.5):
         yield f"{job.__name__} {count} streams", stream_speed(cluster, job, count), target
