@@ -164,7 +164,7 @@ public final class MountCore {
         programLocks.tick();
         commits.tick();
         if (!registration.serving()) commits.leaseIsOver();
-        if (settings.chunkIo().chunks().hasLostWrites()) mountAgain("every device that had some of its unflushed writes has failed or restarted");
+        if (settings.chunkIo().chunks().hasLostWrites()) mountAgain("too many devices that had its unflushed writes have failed or restarted");
     }
 
     private void lockUnused(Lock lock) {
