@@ -87,6 +87,11 @@ class UpgradeTest {
         play("stored_disks", "0.4-copies");
     }
 
+    @Test
+    void four_of_the_six_disks_of_format_5_bring_its_cluster_back() throws IOException {
+        play("stored_disks", "format-5-parity");
+    }
+
     static void play(Object... scenario) throws IOException {
         System.out.print(python("scenarios.py", Map.of(), scenario));
     }

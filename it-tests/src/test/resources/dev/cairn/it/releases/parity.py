@@ -176,7 +176,7 @@ def converted_cluster():
         start(OLD, slot, 0)
     run('cp', '-a', '/usr/include/linux', 'now')
     run('cp', '-a', 'now', 'm0/tree')
-    append('m0', 'large', 1_000_001, 50)
+    append('m0', 'large', 1_000_001, 20)
     take_snapshot(OLD, 'm0')
     run('rm', '-r', 'now/netfilter', 'm1/tree/netfilter')
     append('m1', 'large', 777, 10)
@@ -199,7 +199,9 @@ def converted_cluster():
 
     dead = {slot: numbers('m0')[disks[slot][0]] for slot in (0, 1)}
     for slot in dead:
-        os.truncate(disks[slot][0], 0)
+        kill(f'state{slot}', f'm{slot}')
+        os.unlink(disks[slot][0])
+        cairn('up', '--state', f'state{slot}', f'm{slot}')
     compare('without two disks', 'm2')
     for slot, nr in dead.items():
         disks[slot][0] = new_disk(f'new{slot}', '1G')
