@@ -28,7 +28,7 @@ class RunnerTest {
     void slow_tests_run_with_all_or_by_name() {
         assertThat(selected()).containsExactly("a.PureTest");
         assertThat(selected("all")).containsExactly("a.PureTest", "a.RealTest", "dev.cairn.it.posix.OpenTest", "dev.cairn.it.FailoverTest",
-                "dev.cairn.it.posix.OpenTest", "dev.cairn.it.posix.OpenTest");
+                "dev.cairn.it.posix.OpenTest", "dev.cairn.it.posix.OpenTest", "dev.cairn.it.posix.OpenTest");
         assertThat(selected("node")).containsExactly("a.PureTest", "a.RealTest");
         assertThat(selected("-Dtest=Re*#who*,Measurement")).containsExactly("a.RealTest#who*", "a.Measurement");
         assertThatThrownBy(() -> selected("RaelTest")).hasMessageContaining("RaelTest");
