@@ -56,7 +56,8 @@ final class AdminOrders {
         var set = call.asked.getSetRetention();
         if (set.getUntil() < 0) throw new AdminCall.Refusal(Errno.EINVAL, "there is no such time");
         long[] inos = inos(call, set.getInosList());
-        // What mappings have stored so far belongs to the retained contents. Other machines write it back when they give the lock up.
+        // What mappings have stored so far belongs to the retained contents. Another machine writes it back in time
+        // only if it gives up a write lock for this order.
         for (long ino : inos) if (call.request.calls.handles.mayBeMappedForWriting(ino)) call.request.calls.coherence.writeBack(ino, 0, 0);
         call.apply(OperationKind.SETATTR, tx -> Retention.set(tx, inos, set.getUntil()));
     }
