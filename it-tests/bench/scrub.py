@@ -47,12 +47,12 @@ class Cluster:
         self.settle()
 
     def settle(self):
-        """Waits until moves and their verifications have ended."""
+        """Waits until moves, a conversion and their verifications have ended."""
         calm = 0
         while calm < 2:
             time.sleep(2)
             copies = json.loads(cairn("device", "list", "--json", self.mounts[0]))
-            calm = 0 if "repair" in copies or copies.get("unverified_devices") else calm + 1
+            calm = 0 if "repair" in copies or "conversion" in copies or copies.get("unverified_devices") else calm + 1
 
     def drop_caches(self):
         run("blockdev", "--flushbufs", *self.loops)

@@ -17,12 +17,14 @@ import dev.cairn.filesystem.values.Restored;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
+import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 
@@ -56,10 +58,20 @@ final class AdminOrders {
         var set = call.asked.getSetRetention();
         if (set.getUntil() < 0) throw new AdminCall.Refusal(Errno.EINVAL, "there is no such time");
         long[] inos = inos(call, set.getInosList());
-        // What mappings have stored so far belongs to the retained contents. Another machine writes it back in time
-        // only if it gives up a write lock for this order.
-        for (long ino : inos) if (call.request.calls.handles.mayBeMappedForWriting(ino)) call.request.calls.coherence.writeBack(ino, 0, 0);
+        writeBackMappings(call, inos);
         call.apply(OperationKind.SETATTR, tx -> Retention.set(tx, inos, set.getUntil()));
+    }
+
+    /// What mappings have stored so far belongs to the retained contents. Taking the lock would not do: a machine can have dirty pages
+    /// under a read lock, and their write-back would come after the retention.
+    private static void writeBackMappings(AdminCall call, long[] inos) {
+        var calls = call.request.calls;
+        boolean late = calls.coherence.writeBackFiles(inos).join().length > 0;
+        if (!late && calls.settings.cache().shared()) {
+            var question = FindUsers.newBuilder().addAllWriteBackInos(Arrays.stream(inos).boxed().toList());
+            late = call.run(OperationKind.GETATTR, tx -> tx.ask(ServerRequest.newBuilder().setFindUsers(question))).getUsersFound().getInosCount() > 0;
+        }
+        if (late) throw new AdminCall.Refusal(Errno.EBUSY, "the stores of a program's mapping are still being written back; try again");
     }
 
     private static long[] inos(AdminCall call, List<Long> given) {
@@ -182,6 +194,7 @@ final class AdminOrders {
                 from.getOffline(), from.hasCtimeSec() ? time(from.getCtimeSec(), from.getCtimeNsec()) : null,
                 from.hasCrtimeSec() ? time(from.getCrtimeSec(), from.getCrtimeNsec()) : null, from.hasProject() ? from.getProject() : null,
                 from.hasRetained() ? from.getRetained() : null);
+        if (from.getRetained()) writeBackMappings(call, new long[] {call.ino()});
         call.apply(OperationKind.RESTORE, tx -> Archive.restore(tx, call.ino(), restored));
         call.request.calls.kernelCache.attributesChanged(call.ino());
     }

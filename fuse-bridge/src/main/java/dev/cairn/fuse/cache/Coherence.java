@@ -158,6 +158,17 @@ public final class Coherence {
         return tell(() -> written.complete(kernelCache.contentsChanged(ino, offset, bytes))) && written.join();
     }
 
+    /// Has the kernel write back what mappings have stored in these files. The result is empty unless that takes too long.
+    public CompletableFuture<long[]> writeBackFiles(long[] inos) {
+        var late = new CompletableFuture<long[]>();
+        long[] mapped = Arrays.stream(inos).filter(handles::mayBeMappedForWriting).toArray();
+        if (mapped.length == 0 || !tell(() -> {
+            mappedFiles.writeBack(mapped);
+            late.complete(new long[0]);
+        })) late.complete(new long[0]);
+        return late.completeOnTimeout(mapped, WRITTEN_BACK_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
+    }
+
     /// Has the kernel write back what all mappings have stored.
     public void writeBackMappings(Runnable then) {
         if (!tell(() -> {

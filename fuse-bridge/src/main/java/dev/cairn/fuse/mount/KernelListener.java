@@ -61,6 +61,12 @@ public abstract class KernelListener implements MountListener {
     }
 
     @Override
+    public final void writeBackFiles(long[] inos, Consumer<long[]> then) {
+        if (kernel == null) then.accept(NONE);
+        else kernel.writeBackFiles(inos).thenAccept(then);
+    }
+
+    @Override
     public final void reapOrphans() {
         if (kernel != null) kernel.reapOrphans();
     }

@@ -39,6 +39,13 @@ public interface MountListener {
         then.run();
     }
 
+    /// Another mount is about to retain these files, so what programs have stored through mappings has to reach this mount.
+    ///
+    /// @param then gets the files for which that takes too long, on any thread
+    default void writeBackFiles(long[] inos, Consumer<long[]> then) {
+        then.accept(new long[0]);
+    }
+
     /// A mount of another machine has died: the files without a name that nobody uses any more are to be deleted.
     void reapOrphans();
 }

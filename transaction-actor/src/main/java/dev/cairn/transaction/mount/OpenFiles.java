@@ -35,7 +35,9 @@ final class OpenFiles {
 
     void answer(AskInUse ask) {
         var listener = settings.listener();
-        if (ask.hasGrew()) listener.grew(ask.getGrew().getIno(), ask.getGrew().getSize(), open -> effects.later(() -> answer(ask, open)));
+        Consumer<long[]> later = inos -> effects.later(() -> answer(ask, inos));
+        if (ask.hasGrew()) listener.grew(ask.getGrew().getIno(), ask.getGrew().getSize(), later);
+        else if (ask.getWriteBackInosCount() > 0) listener.writeBackFiles(array(ask.getWriteBackInosList()), later);
         else answer(ask, listener.inUse(array(ask.getInosList())));
     }
 

@@ -54,6 +54,8 @@ final class LockTable {
         final TreeMap<Long, LockMode> revoked = new TreeMap<>();
         /// How often a mount had to ask again to write after another one had written; below 0 after a wrong guess.
         int looksThenWrites;
+        /// A stream that takes its lock back from `ls -l` does not take turns with it.
+        long lastWriterRid;
 
         Lock(LockName name) {
             this.name = name;
@@ -209,7 +211,7 @@ final class LockTable {
             boolean guessed = first.mode() == LockMode.LOCK_READ && lock.looksThenWrites >= LOOKS_THEN_WRITES
                     && lock.holders.values().stream().allMatch(holder -> holder.mode == LockMode.LOCK_WRITE);
             var wanted = guessed || alone.getAsBoolean() ? LockMode.LOCK_WRITE : held == null ? first.mode() : union(held.mode, first.mode());
-            boolean hasLooked = held != null && wanted != held.mode && lock.holders.size() == 2;
+            boolean hasLooked = held != null && wanted != held.mode && lock.holders.size() == 2 && lock.lastWriterRid != first.rid();
             boolean clear = true;
             for (var holder : lock.holders.entrySet()) {
                 if (holder.getKey() == first.rid() || compatible(holder.getValue().mode, wanted)) continue;
@@ -225,6 +227,7 @@ final class LockTable {
             // Its own answer to an earlier revoke is still on its way and would take back what is granted now.
             if (!clear || lock.revoked.containsKey(first.rid())) return;
             lock.waiters.poll();
+            if (wanted == LockMode.LOCK_WRITE) lock.lastWriterRid = first.rid();
             var granted = new Holder(wanted, seqs.getAsLong(), guessed);
             lock.holders.put(first.rid(), granted);
             effects.add(new Effect.Grant(first.rid(), first.requestNr(), lock.name, wanted, granted.seq));

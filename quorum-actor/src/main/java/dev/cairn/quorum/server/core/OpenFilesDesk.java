@@ -14,6 +14,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.LongPredicate;
 
 /// Finds out whether files without a name are open on other machines before one of them is deleted. Soft state: whoever asks
 /// asks a new server again.
@@ -85,13 +86,22 @@ final class OpenFilesDesk {
         for (long number : new ArrayList<>(questions.keySet())) heard(draft, rid, number, List.of());
     }
 
+    /// No write-back waits for a silent mount. If that mount has the file's lock, it is given up for the lock.
+    void skipSilent(DecisionDraft draft, LongPredicate isSilent) {
+        for (long number : List.copyOf(questions.keySet())) {
+            var question = questions.get(number);
+            if (question.request.getWriteBackInosCount() > 0 && question.toHear.removeIf(isSilent::test)) answer(draft, number);
+        }
+    }
+
     /// Once more to those who have not answered: the first message may have been lost.
     void push(DecisionDraft draft) {
         questions.forEach((number, question) -> push(draft, number, question));
     }
 
     private static void push(DecisionDraft draft, long number, Question question) {
-        var ask = AskInUse.newBuilder().setQuestion(number).addAllInos(question.request.getInosList());
+        var ask = AskInUse.newBuilder().setQuestion(number).addAllInos(question.request.getInosList())
+                .addAllWriteBackInos(question.request.getWriteBackInosList());
         if (question.request.hasGrew()) ask.setGrew(question.request.getGrew());
         for (long other : question.toHear) draft.send(other, ServerMessage.newBuilder().setAskInUse(ask));
     }

@@ -227,7 +227,10 @@ public final class ServerCore {
             case FOLLOW_MAP -> ofMount(request, nowNanos, () -> chunks.follow(draft, request, request.getFollowMap(), nowNanos));
             case GET_HORIZON -> ofMount(request, nowNanos, () -> horizon.ask(draft, rid, nr));
             case EXCHANGE_SEQS -> ofMount(request, nowNanos, () -> horizon.exchange(draft, request));
-            case FIND_USERS -> ofMount(request, nowNanos, () -> openFiles.ask(draft, rid, nr, request.getFindUsers()));
+            case FIND_USERS -> ofMount(request, nowNanos, () -> {
+                openFiles.ask(draft, rid, nr, request.getFindUsers());
+                if (request.getFindUsers().getWriteBackInosCount() > 0) openFiles.skipSilent(draft, other -> leases.isSilent(other, nowNanos));
+            });
             case IN_USE -> ofMount(request, nowNanos, () -> openFiles.inUse(draft, request));
             case LOCK_FILE -> ofMount(request, nowNanos, () -> lockFile(request));
             case STOP_WAITING -> ofMount(request, nowNanos, () -> stopWaiting(request, nowNanos));
@@ -297,6 +300,7 @@ public final class ServerCore {
             locks.carryOut(draft, lockTable.unanswered());
             horizon.push(draft);
             cuts.push(draft);
+            openFiles.skipSilent(draft, rid -> leases.isSilent(rid, nowNanos));
             openFiles.push(draft);
             fileLocks.push(draft);
             leases.fenceAll(draft, nowNanos);

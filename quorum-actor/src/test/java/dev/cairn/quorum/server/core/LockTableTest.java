@@ -80,6 +80,17 @@ class LockTableTest {
         assertThat(table.release(2, NAME, LOCK_NONE, seq, false)).containsExactly(new Grant(1, 9, NAME, LOCK_READ, seq));
     }
 
+    @Test
+    void a_writer_keeps_its_cache_however_often_another_mount_looks() {
+        table.acquire(1, 1, NAME, LOCK_WRITE);
+        for (int nr = 2; nr < 8; nr++) {
+            assertThat(table.acquire(2, nr, NAME, LOCK_READ)).containsExactly(new Revoke(1, NAME, LOCK_READ, seq));
+            table.release(1, NAME, LOCK_READ, seq, true);
+            table.acquire(1, nr, NAME, LOCK_WRITE);
+            table.release(2, NAME, LOCK_NONE, seq, false);
+        }
+    }
+
     private void looksAndWrites(long rid, long other) {
         assertThat(table.acquire(rid, 7, NAME, LOCK_READ)).containsExactly(new Revoke(other, NAME, LOCK_READ, seq));
         long keeps = seq;

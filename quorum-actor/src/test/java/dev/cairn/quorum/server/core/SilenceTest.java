@@ -36,6 +36,7 @@ class SilenceTest {
     private final ServerState state = new ServerState();
     private ServerCore core = new ServerCore(state, ServerSettings.DEFAULT);
     private final List<Fencing.Mount> fences = new ArrayList<>();
+    private final List<ServerReply> lateReplies = new ArrayList<>();
     private long now = 1, requests;
 
     @BeforeEach
@@ -77,7 +78,9 @@ class SilenceTest {
         for (long tick = 0; tick < 2 * seconds; tick++) {
             now += ServerSettings.DEFAULT.tick().toNanos();
             for (long rid : heard) ask(rid, ServerRequest.newBuilder().setRenewLease(RenewLease.getDefaultInstance()));
-            fences.addAll(core.tick(now).fences());
+            var decision = core.tick(now);
+            fences.addAll(decision.fences());
+            decision.sends().forEach(sent -> lateReplies.add(sent.getReply()));
         }
     }
 
@@ -93,6 +96,16 @@ class SilenceTest {
         lock(2);
         pass(1, 2);
         assertThat(fenced()).containsExactly(1L);
+    }
+
+    @Test
+    void a_write_back_waits_for_a_mount_only_until_it_is_silent() {
+        var writeBack = ServerRequest.newBuilder().setFindUsers(FindUsers.newBuilder().addWriteBackInos(9));
+        assertThat(ask(2, writeBack)).isNull();
+        pass(60, 2);
+        assertThat(lateReplies).filteredOn(ServerReply::hasUsersFound).hasSize(1);
+        assertThat(ask(2, writeBack).hasUsersFound()).isTrue();
+        assertThat(fenced()).isEmpty();
     }
 
     /// The gates would refuse all its I/O, and nobody would ever give it up again.
