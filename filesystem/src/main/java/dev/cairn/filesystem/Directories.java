@@ -151,11 +151,11 @@ public final class Directories {
             if (parent != null && !sink.entry(parent == 0 ? dir : parent, DT_DIR, 2, DOT_DOT, null)) return;
         }
         var names = new Names(tx, dir, Math.max(after + 1, POSITION_FIRST));
-        deliver(tx, names, plus, limit, sink);
+        deliver(tx, dir, names, plus, limit, sink);
         if (names.mayLackNames()) sink.namesLost();
     }
 
-    private static void deliver(ReadTx tx, Names names, boolean plus, int limit, DirectorySink sink) {
+    private static void deliver(ReadTx tx, long dir, Names names, boolean plus, int limit, DirectorySink sink) {
         if (!plus) {
             for (Entry entry; (entry = names.next()) != null; )
                 if (!sink.entry(entry.ino(), entry.type(), entry.pos(), entry.name(), null)) return;
@@ -171,8 +171,11 @@ public final class Directories {
             more = batch.size() == batchMax;
             var wanted = new boolean[batch.size()];
             for (int i = 0; i < wanted.length; i++) {
+                wanted[i] = sink.wantsInode(batch.get(i).ino());
+                if (wanted[i]) tx.wantLock(dir, batch.get(i).ino());
+            }
+            for (int i = 0; i < wanted.length; i++) {
                 long ino = batch.get(i).ino();
-                wanted[i] = sink.wantsInode(ino);
                 if (!wanted[i]) continue;
                 tx.lockToRead(ino);
                 tx.want(Keys.inode(ino));

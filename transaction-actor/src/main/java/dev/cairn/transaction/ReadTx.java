@@ -11,6 +11,10 @@ public interface ReadTx extends Items {
     /// The lock on the inode group of `ino`, for reading: see [Tx#lockInode].
     void lockToRead(long ino);
 
+    /// Says that a listing of `dir` will [lock][#lockToRead] `ino`. If the attempt has to wait for a lock, the mount asks for all
+    /// such locks together. Never throws, and never waits.
+    default void wantLock(long dir, long ino) {}
+
     /// Says that `key` will be asked for: what is missing for it is fetched together with whatever else the attempt turns
     /// out to lack, instead of one restart for each. Never throws, never waits, and costs nothing while nothing is missing.
     void want(Key key);

@@ -79,8 +79,17 @@ final class Commits {
         due |= hurries() || freesScarceData();
         effects.tell(new AllocatorEvent.Tick(transactions.share.level(), due && !transactions.open.dirty() && transactions.frozen == null));
         if (due && (transactions.open.dirty() || transactions.share.hasSurplus())) soon();
-        else if (transactions.frozen == null && quarantine.isDue(effects.nowNanos)) soon();
+        else if (transactions.frozen == null && endsQuarantine()) soon();
         else if (settings.chunkIo().chunks().look(map -> locality.check(transactions.share, map, effects.nowNanos))) soon();
+    }
+
+    /// A mount with changes commits soon anyway, and a further commit would hold up its next fsync.
+    private boolean endsQuarantine() {
+        return quarantine.holdsBlocks() && (!hasPlentyOfData() || (!transactions.open.dirty() && quarantine.isDue(effects.nowNanos)));
+    }
+
+    private boolean hasPlentyOfData() {
+        return transactions.share.terms().report().getData().getFree() > PLENTY_BLOCKS;
     }
 
     /// No server answers. A commit that only gives space back makes nothing durable, so it holds up neither an fsync nor the unmount.
@@ -148,6 +157,8 @@ final class Commits {
         drained = false;
         journalling = false;
         frozenAtNanos = effects.nowNanos;
+        // A periodic commit just after this one would only hold up the next fsync.
+        intervalBeganNanos = effects.nowNanos;
         frozen.pins.freeze(() -> effects.later(() -> {
             drained = true;
             journal();
@@ -233,9 +244,7 @@ final class Commits {
         commit.addAllMetadataReturned(Extent.messages(transactions.takeMetadataSurplus()));
         var released = transactions.locks.goingWithCommit(transactions.open.seq);
         for (var lock : released) commit.addReleased(LockClient.release(lock));
-        boolean awaited = !transaction.waiters.isEmpty() || !released.isEmpty();
-        boolean plenty = transactions.share.terms().report().getData().getFree() > PLENTY_BLOCKS;
-        quarantine.decide(commit, transaction.dataFreed.blocks(), awaited && plenty && settings.data().isRemote(), effects.nowNanos);
+        quarantine.decide(commit, transaction.dataFreed.blocks(), hasPlentyOfData() && settings.data().isRemote(), effects.nowNanos);
         long requestNr = session.send(ServerRequest.newBuilder().setCommitLog(commit).addAllWrites(settings.chunkIo().chunks().reports()));
         for (var lock : released) lock.releasedBy = requestNr;
     }

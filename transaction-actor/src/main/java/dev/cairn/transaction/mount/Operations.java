@@ -8,6 +8,7 @@ import dev.cairn.proto.Horizon;
 import dev.cairn.proto.LockGranted;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.items.NotReady;
 import dev.cairn.transaction.mount.Waits.Parked;
 import dev.cairn.transaction.run.LoadResult;
@@ -245,9 +246,11 @@ final class Operations {
             case LOCK -> {
                 var lock = transactions.locks.get(lacking.lockId);
                 waitingForLock.computeIfAbsent(lock, _ -> new ArrayList<>()).add(waiter);
-                if (LockClient.want(lock, lacking.lockMode)) {
-                    lock.holdTime.asked(effects.nowNanos);
-                    lockRequests.acquire(lock);
+                acquire(lock, lacking.lockMode);
+                if (lacking.lockMode == LockMode.READ) lacking.locksAhead.addAll(transactions.locks.ahead.take(lock.id));
+                for (long id : lacking.locksAhead) {
+                    var ahead = transactions.locks.get(id);
+                    if (ahead.held == null) acquire(ahead, LockMode.READ);
                 }
             }
             case COMMIT, SPACE -> {
@@ -280,6 +283,12 @@ final class Operations {
             case FREED, SEQ -> {}
             case LEASE, MERGE, MANIFEST, SNAPSHOT -> throw new IllegalStateException("no attempt ends for lack of " + lacking.kind);
         }
+    }
+
+    private void acquire(Lock lock, LockMode mode) {
+        if (!LockClient.want(lock, mode)) return;
+        lock.holdTime.asked(effects.nowNanos);
+        lockRequests.acquire(lock);
     }
 
     // All mounts commit what they have open.
@@ -395,12 +404,21 @@ final class Operations {
         if (waiters == null) return;
         // All of them, before a revoke can come in between.
         if (usable) for (var waiter : waiters) if (lock.covers(waiter.lacking().lockMode)) waiter.lacking().keep(lock);
+        // The call that needs these may be the program's next one.
+        for (var waiter : waiters) {
+            for (long id : waiter.lacking().locksAhead) {
+                var ahead = transactions.locks.get(id);
+                ahead.holdTime.used(effects.nowNanos);
+                transactions.locks.forget(ahead);
+            }
+        }
         waiters.forEach(this::resume);
     }
 
-    /// Whether an operation keeps this lock while it waits for another one.
+    /// Whether an operation keeps this lock, or has asked for it ahead, while it waits for another one.
     boolean isKeptByWaiter(Lock lock) {
-        return lock.used() && waitingForLock.values().stream().flatMap(List::stream).anyMatch(waiter -> waiter.lacking().keeps(lock));
+        return waitingForLock.values().stream().flatMap(List::stream).map(Parked::lacking)
+                .anyMatch(lacking -> lacking.keeps(lock) || lacking.locksAhead.contains(lock.id));
     }
 
     List<Parked> waitingFor(Lock lock, Predicate<Operation> which) {

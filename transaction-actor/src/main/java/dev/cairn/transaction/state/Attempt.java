@@ -135,12 +135,28 @@ public final class Attempt implements Tx {
 
     @Override
     public void lockInode(long ino, LockMode mode) {
-        lock(LockClient.id(LockName.Kind.INODE_GROUP, Long.divideUnsigned(ino, GROUP_INODES)), mode);
+        lock(lockId(ino), mode);
+    }
+
+    private static long lockId(long ino) {
+        return LockClient.id(LockName.Kind.INODE_GROUP, Long.divideUnsigned(ino, GROUP_INODES));
+    }
+
+    @Override
+    public void wantLock(long dir, long ino) {
+        if (lockId(ino) == lockId(dir)) return;
+        var lock = mount.locks.get(lockId(ino));
+        if (lock.held == null) {
+            if (lacking.locksAhead.size() < LockAhead.LOCKS_MAX) lacking.locksAhead.add(lock.id);
+            mount.locks.forget(lock);
+        } else if (lock.holdTime.hasWaitedLong()) {
+            mount.locks.ahead.remember(lockId(dir), lock.id);
+        }
     }
 
     @Override
     public boolean holdsToWrite(long ino) {
-        return mount.locks.get(LockClient.id(LockName.Kind.INODE_GROUP, Long.divideUnsigned(ino, GROUP_INODES))).covers(LockMode.WRITE);
+        return mount.locks.get(lockId(ino)).covers(LockMode.WRITE);
     }
 
     @Override

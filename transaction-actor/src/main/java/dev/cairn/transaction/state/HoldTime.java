@@ -36,6 +36,10 @@ public final class HoldTime {
         usedAtNanos = nowNanos;
     }
 
+    boolean hasWaitedLong() {
+        return waitedNanos >= LONG_WAIT_NANOS;
+    }
+
     public void used(long nowNanos) {
         usedAtNanos = nowNanos;
     }
@@ -50,7 +54,7 @@ public final class HoldTime {
     /// How long the lock stays without a further use. It has to go unless that is positive.
     public Duration remaining(long nowNanos) {
         long holdNanos = Math.clamp(HOLD_PER_WAIT * waitedNanos, HOLD_NANOS_MIN, HOLD_NANOS_MAX);
-        long idleNanos = waitedNanos >= LONG_WAIT_NANOS ? IDLE_NANOS_MAX : Math.max(waitedNanos / WAIT_PER_IDLE, IDLE_NANOS_MIN);
+        long idleNanos = hasWaitedLong() ? IDLE_NANOS_MAX : Math.max(waitedNanos / WAIT_PER_IDLE, IDLE_NANOS_MIN);
         long heldNanos = nowNanos - grantedAtNanos - postponedNanos;
         return waitedNanos < 0 ? Duration.ZERO
                 : Duration.ofNanos(Math.min(holdNanos - heldNanos, idleNanos - (nowNanos - usedAtNanos)));

@@ -45,6 +45,7 @@ public final class LockClient {
 
     private final Long2ObjectHashMap<Lock> locks = new Long2ObjectHashMap<>();
     private final FreshGroups fresh = new FreshGroups();
+    public final LockAhead ahead = new LockAhead();
     /// Locks that are being given back, and since when.
     public final Map<Lock, Long> wanted = new LinkedHashMap<>();
     /// The last lock looked at: operations in one directory ask for the same one again and again.

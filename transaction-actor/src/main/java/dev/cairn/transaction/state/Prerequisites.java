@@ -11,6 +11,8 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.Consumer;
 
 /// What the last attempt of an operation lacked, and what it keeps until the next one; filled by the [Attempt] that threw
@@ -42,6 +44,8 @@ public final class Prerequisites {
     public boolean looksAhead;
     public long lockId;
     public LockMode lockMode;
+    /// The ids of locks that are asked for together with that one, to read. The operation is not their user, so their order does not matter.
+    public final Set<Long> locksAhead = new TreeSet<>();
     /// For [Kind#COMMIT] and [Kind#SPACE]: the transaction that must pass, which is the open one or the frozen one.
     public Transaction mustPass;
     /// It has been delayed once for merge debt, and is not again.
@@ -99,6 +103,7 @@ public final class Prerequisites {
     public void end(Consumer<Lock> free) {
         for (int i = locks.size() - 1; i >= 0; i--) letGo(locks.remove(i), free);
         needs.clear();
+        locksAhead.clear();
         selections = null;
         mustPass = null;
         slowedDown = false;

@@ -16,6 +16,7 @@ import dev.cairn.proto.LockGranted;
 import dev.cairn.proto.LogCommitted;
 import dev.cairn.proto.MountRegistered;
 import dev.cairn.proto.Refused;
+import dev.cairn.proto.RevokeLock;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
@@ -57,7 +58,12 @@ class MountCoreTest {
         var device = SimulatedDevice.create("device", 65_536, 16);
         var meters = new SimpleMeterRegistry();
         var deaf = (MountListener) Proxy.newProxyInstance(Tx.class.getClassLoader(), new Class<?>[] {MountListener.class},
-                (_, _, _) -> null);
+                (_, method, arguments) -> {
+                    if (method.getName().equals("revoked")) {
+                        ((Runnable) arguments[3]).run();
+                    }
+                    return null;
+                });
         return new MountSettings(1, RID, "node", 1, ChunkIo.of(new ChunkMap(), device, device), device,
                 new TrackedDevice(device), _ -> {}, () -> {},
                 new BlockCache(device, 1, 1 << 20, meters, Tags.empty()), null,
@@ -169,6 +175,50 @@ class MountCoreTest {
         assertThat(on(answer(acquire, ServerReply.newBuilder().setLockGranted(grant)))).isEmpty();
         assertThat(on(stat(true))).isEmpty();
         assertThat(answers).containsExactly("stat EAGAIN", "stat", "stat", "stat");
+    }
+
+    private static List<ServerRequest> lockRequests(List<MountEffect> effects) {
+        return effects.stream().filter(MountEffect.Send.class::isInstance).map(effect -> ((MountEffect.Send) effect).request())
+                .filter(ServerRequest::hasAcquireLock).toList();
+    }
+
+    private List<MountEffect> grant(ServerRequest request) {
+        var asked = request.getAcquireLock();
+        var grant = LockGranted.newBuilder().setName(asked.getName()).setMode(asked.getMode()).setSeq(100 + request.getRequestNr());
+        return on(answer(request, ServerReply.newBuilder().setLockGranted(grant)));
+    }
+
+    private void revoke(ServerRequest granted) {
+        var revoke = RevokeLock.newBuilder().setName(granted.getAcquireLock().getName()).setSeq(100 + granted.getRequestNr());
+        on(new MountEvent.Heard(ServerMessage.newBuilder().setRid(RID).setTerm(1).setRevokeLock(revoke).build()));
+        while (!inbox.isEmpty()) {
+            on(inbox.removeFirst());
+        }
+    }
+
+    @Test
+    void a_listing_asks_all_writers_at_once_and_the_next_look_at_its_directory_does_so_too() {
+        var directory = sentOn(read("list", false, tx -> {
+            tx.lockToRead(1);
+            List.of(2000, 3000).forEach(ino -> tx.wantLock(1, ino));
+            List.of(2000, 3000).forEach(tx::lockToRead);
+        }));
+        var files = lockRequests(grant(directory));
+        assertThat(files).hasSize(2);
+        nowNanos += SECOND / 4;
+        files.forEach(this::grant);
+        assertThat(answers).containsExactly("list");
+
+        nowNanos += SECOND;
+        revoke(directory);
+        files.forEach(this::revoke);
+        var all = lockRequests(on(stat(false)));
+        assertThat(all).hasSize(3);
+        all.forEach(this::grant);
+
+        nowNanos += SECOND;
+        all.forEach(this::revoke);
+        assertThat(lockRequests(on(stat(false)))).as("no listing has used the other locks").hasSize(1);
     }
 
     @Test

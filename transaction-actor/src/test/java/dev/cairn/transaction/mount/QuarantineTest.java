@@ -10,9 +10,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 class QuarantineTest {
     private final Quarantine quarantine = new Quarantine();
 
-    private CommitLog.Builder commit(long freedBlocks, boolean awaited, long nowNanos) {
+    private CommitLog.Builder commit(long freedBlocks, boolean worthwhile, long nowNanos) {
         var commit = CommitLog.newBuilder();
-        quarantine.decide(commit, freedBlocks, awaited, nowNanos);
+        quarantine.decide(commit, freedBlocks, worthwhile, nowNanos);
         return commit;
     }
 
@@ -30,8 +30,15 @@ class QuarantineTest {
     }
 
     @Test
-    void aDatabaseWaitsForTheDisksOnceASecond() {
-        assertThat(LongStream.rangeClosed(0, 150).filter(n -> !commit(2, true, n * 10_000_000).getQuarantines())).containsExactly(100L);
-        assertThat(quarantine.isDue(2_010_000_000)).isTrue();
+    void aDatabaseWaitsForTheDisksOnceInHalfAMinute() {
+        assertThat(LongStream.rangeClosed(0, 450).filter(n -> !commit(2, true, n * 100_000_000).getQuarantines())).containsExactly(300L);
+    }
+
+    @Test
+    void theBlocksLeaveWhenTheDisksHaveTheirCommit() {
+        commit(1, true, 0);
+        commit(1, true, 2_000_000_000L);
+        assertThat(commit(0, true, 4_000_000_000L).getEndsQuarantine()).isFalse();
+        assertThat(commit(0, true, 5_000_000_000L).getEndsQuarantine()).isTrue();
     }
 }

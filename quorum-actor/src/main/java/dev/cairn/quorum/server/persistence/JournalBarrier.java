@@ -24,8 +24,8 @@ final class JournalBarrier {
     private boolean recoveryWarns;
     /// Nothing is answered before the replicas have this event.
     private long barrierEventNr;
-    /// The last event that has put freed blocks into a quarantine.
-    private long quarantineEventNr;
+    /// By rid, the last event that has put freed blocks into the mount's quarantine.
+    private final Map<Long, Long> quarantineEventNrs = new HashMap<>();
     private long roundEventNr;
     private long roundNanos;
     private boolean awaitsAll;
@@ -60,9 +60,11 @@ final class JournalBarrier {
                 barrierEventNr = eventNr;
             }
             if (event.getLogRecorded().getQuarantines()) {
-                quarantineEventNr = eventNr;
+                quarantineEventNrs.put(event.getLogRecorded().getRid(), eventNr);
             } else if (event.getLogRecorded().getEndsQuarantine() || event.hasMountGone()) {
-                barrierEventNr = Math.max(barrierEventNr, quarantineEventNr);
+                long rid = event.hasMountGone() ? event.getMountGone().getRid() : event.getLogRecorded().getRid();
+                barrierEventNr = Math.max(barrierEventNr, quarantineEventNrs.getOrDefault(rid, 0L));
+                quarantineEventNrs.remove(rid);
             }
         }
     }

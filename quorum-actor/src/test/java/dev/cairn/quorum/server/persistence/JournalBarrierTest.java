@@ -40,7 +40,8 @@ class JournalBarrierTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"log_recorded {}, true", "log_recorded { ends_quarantine: true }, false", "mount_gone {}, false"})
+    @CsvSource({"log_recorded {}, true", "log_recorded { ends_quarantine: true }, false", "mount_gone {}, false",
+        "log_recorded { rid: 2 ends_quarantine: true }, true", "mount_gone { rid: 2 }, true"})
     void blocksInQuarantineWaitForTheDisksOnlyWhenItOrTheirMountEnds(String next, boolean passes) throws TextFormat.ParseException {
         add("log_recorded { data_freed {} quarantines: true }", next);
         assertThat(barrier.isPassed(List.of(0L, 0L), 2)).isEqualTo(passes);
