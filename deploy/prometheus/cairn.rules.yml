@@ -12,7 +12,7 @@ groups:
 
       # Several nodes report what concerns the whole volume. Those series lose their instance, so that their alerts fire once.
       - record: cairn:condition
-        expr: max without (instance) (cairn:instance_condition{name=~"slot-(down|out|recovering|behind)|slots-(cut|missing)|server-trouble|journal-unprotected|device-out|too-few-copies|copies-unreachable|data-unreadable|repair-stalled|bad-blocks|scrub-overdue|(meta)?data-low|limit-exceeded|snapshot-missed|copy-damaged|no-agent|tier-.*|verify-overdue|history-expiry|locks-expiring"}) or ignoring (instance) cairn:instance_condition
+        expr: max without (instance) (cairn:instance_condition{name=~"slot-(down|out|recovering|behind)|slots-(cut|missing)|server-trouble|journal-unprotected|device-out|too-few-copies|conversion-stalled|copies-unreachable|data-unreadable|repair-stalled|bad-blocks|scrub-overdue|(meta)?data-low|limit-exceeded|snapshot-missed|copy-damaged|no-agent|tier-.*|verify-overdue|history-expiry|locks-expiring"}) or ignoring (instance) cairn:instance_condition
 
       # A node that has no server reports a total of 0.
       - record: cairn:blocks

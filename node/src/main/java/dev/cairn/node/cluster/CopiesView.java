@@ -302,6 +302,11 @@ public sealed class CopiesView permits PairView {
             found.add(new Condition(Name.REPAIR_STALLED, "%s, with %s left".formatted(what, Bytes.human(report.getRepairBytesLeft()))
                     + (troubled.isEmpty() ? "" : ": " + named(troubled, device -> " (" + device.getTrouble() + ")"))));
         }
+        // A device that is out has its own condition.
+        if (report.hasUnconvertedBytes() && report.getConversionWait() != CopiesReport.ConversionWait.FOR_NOTHING && out().isEmpty()) {
+            found.add(new Condition(Name.CONVERSION_STALLED,
+                    "the conversion lacks room or devices, with %s left".formatted(Bytes.human(report.getUnconvertedBytes()))));
+        }
         var bad = report.getDevicesList().stream().filter(device -> device.getDevice().getBadBlocks() > 0
                 && nowSeconds - device.getDevice().getLastBadUnixSeconds() < BAD_BLOCKS_FOR.toSeconds()).toList();
         if (!bad.isEmpty()) {

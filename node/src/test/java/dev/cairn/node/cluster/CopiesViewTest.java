@@ -87,6 +87,14 @@ class CopiesViewTest {
     }
 
     @Test
+    void a_conversion_that_cannot_go_on_is_a_condition() {
+        var report = report("a", "b", "c").setUnconvertedBytes(1 << 30);
+        assertThat(view(report, 3, 3).conditions()).isEmpty();
+        report.setConversionWait(CopiesReport.ConversionWait.FOR_ROOM);
+        assertThat(view(report, 3, 3).conditions()).extracting(Condition::name).containsExactly(Name.CONVERSION_STALLED);
+    }
+
+    @Test
     void nobody_is_told_to_wait_for_a_repair_that_cannot_end() {
         var report = report("a", "b", "c").setUnderprotectedBytes(1 << 20).setRepairBytesLeft(1 << 20);
         report.getDevicesBuilder(2).setTrouble("no space left");
