@@ -5,6 +5,7 @@ Streams, rebuild and scrub are given in speeds of one disk, and the other jobs a
 a drop of the caches. Exits with 1 if a figure misses its target."""
 import argparse
 import contextlib
+import ctypes
 import os
 import random
 import statistics
@@ -19,6 +20,7 @@ import streams
 from scrub import DISK_MBPS, DISKS, MIB, Cluster, cairn, run
 
 BLOCK, ROUNDS = 4096, 5
+RESERVE_BLOCKS, PUNCH_HOLE = 64 * MIB // BLOCK, 3
 PIECE = os.urandom(MIB)
 Figure = tuple[str, float, float]
 
@@ -93,13 +95,16 @@ def scattered_reads(path: Path) -> None:
 
 
 def leave_only_holes(path: Path, count: int) -> None:
-    """Fills the volume, and frees single blocks all over it."""
+    """Fills the volume, and frees single blocks all over it. The reserve for overwrites is exchanged for such holes first."""
+    fallocate = ctypes.CDLL(None, use_errno=True).fallocate
     with open(path, "wb") as file:
-        while free_bytes := os.statvfs(path).f_bavail * BLOCK:
-            os.posix_fallocate(file.fileno(), path.stat().st_size, max(BLOCK, free_bytes // 2 // BLOCK * BLOCK))
-    for block in random.Random(1).sample(range(path.stat().st_size // BLOCK), count):
-        run("fallocate", "--punch-hole", "-o", block * BLOCK, "-l", BLOCK, path)
-    cairn("sync", path.parent)
+        for holes in RESERVE_BLOCKS, count:
+            while free_bytes := os.statvfs(path).f_bavail * BLOCK:
+                os.posix_fallocate(file.fileno(), path.stat().st_size, max(BLOCK, free_bytes // 2 // BLOCK * BLOCK))
+            for block in random.Random(holes).sample(range(path.stat().st_size // BLOCK), holes):
+                if fallocate(file.fileno(), PUNCH_HOLE, ctypes.c_int64(block * BLOCK), ctypes.c_int64(BLOCK)):
+                    raise OSError(ctypes.get_errno(), f"cannot punch a hole into {path}")
+            cairn("sync", path.parent)
 
 
 def small_seconds(cluster: Cluster) -> dict[str, float]:
@@ -114,7 +119,7 @@ def small_seconds(cluster: Cluster) -> dict[str, float]:
         "fsync": lambda: run("dd", "if=/dev/zero", f"of={mount}/log", "bs=4k", "count=100", "oflag=sync"),
     }
     seconds = {what: timed(cluster, what, job)[0] for what, job in jobs.items()}
-    leave_only_holes(mount / "filler", 2 * MIB // BLOCK)
+    leave_only_holes(mount / "filler", 3 * MIB // BLOCK)
     return seconds | {"writes into holes": timed(cluster, "writes into holes", lambda: write(mount / "scattered", 2))[0]}
 
 
