@@ -106,7 +106,7 @@ final class BlockStorage {
         switch (command) {
             case Ask ask -> {
                 queue.submit(new Transfer(ask));
-                if (!ask.call.deadline().isZero()) {
+                if (!ask.call.deadline().isZero() || queue.hasWaiting()) {
                     keepRunning(Timer.DEADLINES, TICK);
                 }
             }

@@ -153,10 +153,11 @@ final class DeviceQueue {
         return scheduler.wantsWriteBack() && waiting.stream().noneMatch(DeviceQueue::isWriteBack);
     }
 
-    /// Fails the calls that are past their deadlines.
+    /// Fails the calls that are past their deadlines, and starts the reads that wait for a stalled write-back.
     ///
     /// @return whether another tick is needed
     boolean tick(long nowNanos) {
+        eventNanos = nowNanos;
         Predicate<Entry> timed = entry -> !entry.call().deadline().isZero() && !abandoned.contains(entry);
         for (var entry : calls().filter(timed).toList()) {
             Duration deadline = entry.call().deadline();
@@ -171,7 +172,11 @@ final class DeviceQueue {
             }
         }
         dropRefused();
-        return calls().anyMatch(timed);
+        return calls().anyMatch(timed) || hasWaiting();
+    }
+
+    boolean hasWaiting() {
+        return !waiting.isEmpty();
     }
 
     /// Refuses the calls of a mount in this and earlier epochs, or those of a session. `then` runs when none of them is left.

@@ -27,8 +27,10 @@ final class IoScheduler {
     private static final int WINDOW_PER_ROUND_MIN = 8;
     /// A stream's largest calls are about 1 MiB, and one of them is enough.
     private static final long ROUND_BYTES_MIN = 768 << 10;
-    /// The elevator can sort only reads that still wait. Beside a round, reads need a whole window for their share of the disk.
+    /// The elevator can sort only reads that still wait.
     private static final int WINDOW_PER_SORTED_READS = 4;
+    /// No read waits for a round that is older.
+    private static final long STALL_NANOS = Duration.ofSeconds(1).toNanos();
     /// Writes within one such region cost one seek.
     private static final long REGION_BYTES = 1 << 20;
     private static final int PLACES_MAX = 5;
@@ -53,7 +55,7 @@ final class IoScheduler {
         boolean hasStream;
     }
 
-    private record Round(Entry entry, Dirty writes) {}
+    private record Round(Entry entry, Dirty writes, long sinceNanos) {}
 
     private final boolean isLocal;
     /// Reads and writes share it, so that neither takes the wait for the other as a slow disk.
@@ -64,6 +66,8 @@ final class IoScheduler {
     private final Elevator elevator = new Elevator();
     private Dirty dirty = new Dirty();
     private @Nullable Round round;
+    /// Of the large reads that have run since the last round began.
+    private long roundReadBytes;
     /// A running flush of so little that its time is the fixed cost of a flush.
     private @Nullable Entry probe;
     private int flushes;
@@ -92,7 +96,7 @@ final class IoScheduler {
         }
         for (var entry : waiting) {
             var operation = entry.call().operation();
-            if (!operation.flushes() && (isCached(operation) ? mayDirty(operation, flushWaits) : mayTransfer(operation))
+            if (!operation.flushes() && (isCached(operation) ? mayDirty(operation, flushWaits) : mayTransfer(operation, nowNanos))
                     && (operation.priority() != IoPriority.BACKGROUND || creditBytes > 0 || !streamsWork())) {
                 return isLocal && Elevator.sorts(operation) ? elevator.next(entry, waiting, nowNanos) : entry;
             }
@@ -108,10 +112,16 @@ final class IoScheduler {
 
     /// A write may wait only for a round that is due.
     private boolean fitsDirtyWindow(DeviceOperation write) {
-        return !isRoundDue() || (!hasDirtyWindows(1) && dirty.bytes + write.bytes() <= bytes.within(roundNanos()));
+        long readBytes = Math.clamp(roundReadBytes, 0, windowBytes() / 2);
+        return !isRoundDue() || (!hasDirtyWindows(1) && readBytes + dirty.bytes + write.bytes() <= bytes.within(roundNanos()));
     }
 
-    private boolean mayTransfer(DeviceOperation operation) {
+    private boolean mayTransfer(DeviceOperation operation, long nowNanos) {
+        // Linux lets reads overtake a write-back, so without this bound a round and each flush behind it take many slices.
+        if (operation.priority() != IoPriority.INTERACTIVE && round != null && roundReadBytes >= windowBytes() / 2
+                && nowNanos - round.sinceNanos < STALL_NANOS) {
+            return false;
+        }
         return switch (operation.priority()) {
             case INTERACTIVE -> true;
             case STREAM -> streams.calls < 2 || (streams.calls < CALLS_MAX
@@ -165,6 +175,7 @@ final class IoScheduler {
             inFlight(operation).calls++;
             if (!isCached(operation)) {
                 inFlight(operation).bytes += operation.bytes();
+                roundReadBytes += operation.bytes();
                 bytes.began(nowNanos);
             }
         }
@@ -183,7 +194,8 @@ final class IoScheduler {
                 probe = entry;
             }
             if (round == null && isRoundDue()) {
-                round = new Round(entry, dirty);
+                round = new Round(entry, dirty, nowNanos);
+                roundReadBytes = streams.bytes + background.bytes;
                 bytes.began(nowNanos);
                 seeks.began(nowNanos);
             }
@@ -204,6 +216,7 @@ final class IoScheduler {
                 // A read at more than 1 GB/s has probably come from the page cache.
                 if (isLocal && operation.bytes() > tookNanos) {
                     bytes.cancelled();
+                    roundReadBytes -= operation.bytes();
                 } else {
                     bytes.ended(operation.bytes(), nowNanos);
                 }

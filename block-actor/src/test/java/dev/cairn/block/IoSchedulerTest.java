@@ -34,6 +34,9 @@ class IoSchedulerTest {
     private final Set<Long> dirtyTracks = new HashSet<>();
     private DeviceQueue queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
     private boolean isLink;
+    private boolean readsOvertake;
+    private long readsUntilNanos;
+    private long overtakingNanos;
     private SplittableRandom random;
     private MemorySegment piece;
     private long nanosPerByte;
@@ -105,7 +108,24 @@ class IoSchedulerTest {
             dirtyTracks.clear();
         }
         busyUntilNanos = Math.max(busyUntilNanos, nowNanos) + workNanos;
+        if (readsOvertake && operation instanceof DeviceOperation.Read) {
+            readsUntilNanos = Math.max(readsUntilNanos, nowNanos) + workNanos;
+            overtakingNanos += workNanos;
+            return readsUntilNanos;
+        }
         return busyUntilNanos;
+    }
+
+    /// A write-back ends later by the time of the reads that have overtaken it.
+    private void endAt(long nanos, DeviceOperation operation, Runnable end) {
+        long beforeNanos = overtakingNanos;
+        at(nanos, () -> {
+            if (overtakingNanos > beforeNanos && (operation.flushes() || operation instanceof DeviceOperation.StartWriteBack)) {
+                endAt(nowNanos + overtakingNanos - beforeNanos, operation, end);
+            } else {
+                end.run();
+            }
+        });
     }
 
     private void submit(DeviceOperation operation, Runnable then) {
@@ -124,7 +144,7 @@ class IoSchedulerTest {
 
             @Override
             public void start() {
-                at(endNanos(operation), () -> {
+                endAt(endNanos(operation), operation, () -> {
                     queue.ended(this, null, nowNanos);
                     if (queue.wantsWriteBack()) {
                         submit(new DeviceOperation.StartWriteBack(), () -> {});
@@ -229,6 +249,27 @@ class IoSchedulerTest {
         measure();
         assertThat(bulk).allSatisfy(program -> assertThat(program.shareOfDevice()).isGreaterThan(0.08));
         assertThat(fsyncs.longestMillis).as("two rounds, each beside two windows of reads").isLessThan(6 * 130);
+    }
+
+    @RepeatedTest(SEEDS)
+    void reads_that_overtake_writes_share_the_disk_and_hold_up_no_fsync() {
+        readsOvertake = true;
+        var bulk = List.of(reader(STREAM), writer(STREAM));
+        var fsyncs = fsyncs(1, 500);
+        measure();
+        assertThat(bulk).allSatisfy(program -> assertThat(program.shareOfDevice()).isGreaterThan(0.25));
+        assertThat(fsyncs.longestMillis).isLessThan(400);
+    }
+
+    @RepeatedTest(SEEDS)
+    void a_stalled_write_back_holds_up_reads_only_for_a_second() {
+        readsOvertake = true;
+        flushNanos = 60_000 * MILLISECOND;
+        submit(new DeviceOperation.Write(0, MEMORY, true), () -> {});
+        var stream = reader(STREAM);
+        at(1000 * MILLISECOND, () -> queue.tick(nowNanos));
+        measure();
+        assertThat(stream.shareOfDevice()).isGreaterThan(0.9);
     }
 
     @RepeatedTest(SEEDS)

@@ -17,7 +17,6 @@ import dev.cairn.filesystem.values.Restored;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.AdminReply;
-import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.TotalCounts;
@@ -68,8 +67,9 @@ final class AdminOrders {
         var calls = call.request.calls;
         boolean late = calls.coherence.writeBackFiles(inos).join().length > 0;
         if (!late && calls.settings.cache().shared()) {
-            var question = FindUsers.newBuilder().addAllWriteBackInos(Arrays.stream(inos).boxed().toList());
-            late = call.run(OperationKind.GETATTR, tx -> tx.ask(ServerRequest.newBuilder().setFindUsers(question))).getUsersFound().getInosCount() > 0;
+            var question = ServerRequest.newBuilder();
+            Arrays.stream(inos).forEach(question.getFindUsersBuilder()::addWriteBackInos);
+            late = call.run(OperationKind.GETATTR, tx -> tx.ask(question)).getUsersFound().getInosCount() > 0;
         }
         if (late) throw new AdminCall.Refusal(Errno.EBUSY, "the stores of a program's mapping are still being written back; try again");
     }
