@@ -42,6 +42,8 @@ class ClusterHistory extends World {
     final List<Machine> machines = IntStream.range(0, ADDRESSES).mapToObj(nr -> new Machine(this, nr)).toList();
     /// Programs change nothing that needs a disk.
     boolean onlyEmptyFiles;
+    /// As many copies have rotted as the code bears, and machines fail as well. So a read may fail while another copy is out.
+    boolean exceedsRedundancy;
     Quorum original;
     final Commands commands = new Commands(this);
     private final Operator operator = new Operator(this, commands);

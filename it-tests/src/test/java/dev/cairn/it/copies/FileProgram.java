@@ -109,7 +109,7 @@ final class FileProgram {
         boolean excused = (why instanceof ChecksumException || why instanceof UnreachableException) ? ledger.excuses(contents, path)
                 : (why instanceof DeviceException || ledger.excusesMetadata(contents));
         world.count("failed calls");
-        if (!isGivenUp && !excused) {
+        if (!isGivenUp && !excused && !(why instanceof UnreachableException && world.exceedsRedundancy)) {
             throw new Violation(Kind.SILENT_LOSS, "mount %x fails at %s: %s".formatted(rid, path, why));
         }
     }

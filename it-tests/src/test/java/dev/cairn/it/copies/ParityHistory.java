@@ -164,6 +164,7 @@ final class ParityHistory extends ClusterHistory {
             return false;
         }
         time.sleep(upTo(4 * SECOND));
+        exceedsRedundancy = rots;
         switch (random.nextInt(rots ? 2 : 3)) {
             case 0 -> failOneMachine();
             case 1 -> loseAllPower();
@@ -171,6 +172,7 @@ final class ParityHistory extends ClusterHistory {
         }
         await("the conversion to %s does not end".formatted(wanted), () -> isRepaired(original)
                 && map.chunks(Role.DATA).stream().allMatch(chunk -> hasForm(chunk, wanted)));
+        exceedsRedundancy = false;
         committed.forEach(fragments::requireHealed);
         new StoredFiles(this, original.replay(original.log)).requireReadable(Kind.GOOD_COPY_DROPPED, _ -> false);
         disks.forEach(Disk::calm);

@@ -59,19 +59,20 @@ final class FragmentLeaders {
     }
 
     /// Chunks on the same disks have the same leader, so that sweeps do not pull those disks' heads apart. The choice does not
-    /// depend on what is out or missing, because the sweeps make it at different times. It changes when a fragment moves, and a
-    /// verification then reads the chunk.
+    /// depend on what is out or missing, because the sweeps make it at different times. Nor does a drop change it, or each sweep
+    /// could leave the chunk to another one. It changes when a move begins, and a verification then reads the chunk.
     private Copy leader(Chunk chunk, int k) {
-        var ranked = new ArrayList<>(chunk.copies().stream().filter(copy -> copy.k() == k).sorted().toList());
-        Collections.rotate(ranked, new SplittableRandom(ranked.stream().map(Copy::device).toList().hashCode()).nextInt(ranked.size()));
-        return ranked.stream().filter(copy -> mayLead(copy, chunk)).findFirst().orElse(ranked.getFirst());
+        var ranked = Stream.concat(ranked(chunk.staying(), k), ranked(chunk.leaving(), k)).toList();
+        return ranked.stream().filter(copy -> disk.getVerifyVersion() == 0 || verifies(copy, chunk)).findFirst().orElse(ranked.getFirst());
     }
 
-    private boolean mayLead(Copy copy, Chunk chunk) {
-        if (disk.getVerifyVersion() == 0) {
-            // A fragment's successor may lie on a device that is younger than the scrub, and has no sweep.
-            return chunk.copies().stream().noneMatch(other -> other.hasSameBytesAs(copy) && other.device() < copy.device());
-        }
+    private static Stream<Copy> ranked(List<Copy> copies, int k) {
+        var ranked = new ArrayList<>(copies.stream().filter(copy -> copy.k() == k).sorted().toList());
+        Collections.rotate(ranked, new SplittableRandom(ranked.stream().map(Copy::device).toList().hashCode()).nextInt());
+        return ranked.stream();
+    }
+
+    private boolean verifies(Copy copy, Chunk chunk) {
         var coversAll = peers.get(copy.device());
         return copy.device() == disk.getDevice()
                 || (coversAll != null && !chunk.leaving().contains(copy) && (coversAll || !chunk.leaving().isEmpty()));
