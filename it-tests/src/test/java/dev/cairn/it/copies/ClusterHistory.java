@@ -36,6 +36,8 @@ class ClusterHistory extends World {
     private static final int DRILLS = 6;
     /// Mounts keep a quarantine only while 256 MiB are free.
     private static final int DISK_BYTES = 256 << 20;
+    /// Without a quarantine, only the barrier keeps freed blocks from being reused too early.
+    private static final int SMALL_DISK_BYTES = 96 << 20;
     private static final long SETTLES_WITHIN_NANOS = 120 * SECOND;
 
     final Ledger ledger = new Ledger();
@@ -49,6 +51,7 @@ class ClusterHistory extends World {
     private final Operator operator = new Operator(this, commands);
     private final boolean onlyMachine;
     private final boolean rots;
+    private final int diskBytes;
     /// The next write of each of these stamps is garbled on its way.
     private final Set<Integer> toGarble = new HashSet<>();
     private long lastRid = 0x1000;
@@ -59,6 +62,7 @@ class ClusterHistory extends World {
         super(seed, omission, 20, log);
         onlyMachine = seed % 3 == 0;
         rots = seed % 4 == 2;
+        diskBytes = seed % 4 == 1 && !onlyMachine ? SMALL_DISK_BYTES : DISK_BYTES;
     }
 
     boolean playsParity() {
@@ -67,7 +71,7 @@ class ClusterHistory extends World {
 
     void installDisks(List<Machine> members) {
         for (var machine : members) {
-            IntStream.range(0, onlyMachine ? 3 : 2).forEach(_ -> install(new OwnedDisk(this, machine, DISK_BYTES)));
+            IntStream.range(0, onlyMachine ? 3 : 2).forEach(_ -> install(new OwnedDisk(this, machine, diskBytes)));
         }
     }
 
