@@ -138,7 +138,8 @@ public final class LockClient {
     /// A lock that means nothing any more needs no memory. What may still come about an earlier grant is answered, and void.
     public void forget(Lock lock) {
         if (lock.held != null || lock.asked != null || lock.revoked || lock.used()) return;
-        locks.remove(lock.id);
+        // It may have been forgotten before, and operations may wait for its successor.
+        if (locks.get(lock.id) == lock) locks.remove(lock.id);
         if (last == lock) last = new Lock(-1);
     }
 

@@ -188,9 +188,13 @@ class MountCoreTest {
         return on(answer(request, ServerReply.newBuilder().setLockGranted(grant)));
     }
 
-    private void revoke(ServerRequest granted) {
+    private void beginRevoke(ServerRequest granted) {
         var revoke = RevokeLock.newBuilder().setName(granted.getAcquireLock().getName()).setSeq(100 + granted.getRequestNr());
         on(new MountEvent.Heard(ServerMessage.newBuilder().setRid(RID).setTerm(1).setRevokeLock(revoke).build()));
+    }
+
+    private void revoke(ServerRequest granted) {
+        beginRevoke(granted);
         while (!inbox.isEmpty()) {
             on(inbox.removeFirst());
         }
@@ -219,6 +223,23 @@ class MountCoreTest {
         nowNanos += SECOND;
         all.forEach(this::revoke);
         assertThat(lockRequests(on(stat(false)))).as("no listing has used the other locks").hasSize(1);
+    }
+
+    @Test
+    void a_listing_gets_a_lock_again_that_was_just_being_given_back() {
+        Consumer<Tx> list = tx -> {
+            tx.wantLock(1, 2000);
+            tx.lockToRead(2000);
+        };
+        var first = sentOn(read("first", false, list));
+        grant(first);
+        nowNanos += SECOND;
+        beginRevoke(first);
+        assertThat(on(read("second", false, list))).isEmpty();
+        var again = lockRequests(on(inbox.removeFirst()));
+        grant(sentOn(stat(false)));
+        again.forEach(this::grant);
+        assertThat(answers).containsExactly("first", "stat", "second");
     }
 
     @Test
