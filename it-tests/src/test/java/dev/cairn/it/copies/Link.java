@@ -11,6 +11,7 @@ import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.UnreachableException;
+import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.chunks.DeviceDirectory;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -133,7 +134,14 @@ final class Link implements DeviceAccess {
     static DeviceDirectory directory(World world, Caller caller) {
         record Target(ByteString uuid, long opening) {}
         var links = new HashMap<Target, Link>();
-        return device -> links.computeIfAbsent(new Target(device.getUuid(), device.getOpening()),
+        // A mount asks what its devices are like before it has the map.
+        var unknown = DeviceAccess.direct(new ForwardingDevice(SimulatedDevice.create("the cluster", 4096, 1)) {
+            @Override
+            public boolean isRemote() {
+                return true;
+            }
+        });
+        return device -> world.disk(device.getUuid()) == null ? unknown : links.computeIfAbsent(new Target(device.getUuid(), device.getOpening()),
                 target -> new Link(world, caller, world.disk(target.uuid), target.opening));
     }
 
