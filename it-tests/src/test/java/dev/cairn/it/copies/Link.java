@@ -141,8 +141,9 @@ final class Link implements DeviceAccess {
                 return true;
             }
         });
-        return device -> world.disk(device.getUuid()) == null ? unknown : links.computeIfAbsent(new Target(device.getUuid(), device.getOpening()),
-                target -> new Link(world, caller, world.disk(target.uuid), target.opening));
+        return device -> world.disk(device.getUuid()) == null ? unknown
+                : links.computeIfAbsent(new Target(device.getUuid(), device.getOpening()),
+                        target -> new Link(world, caller, world.disk(target.uuid), target.opening));
     }
 
     @Override
