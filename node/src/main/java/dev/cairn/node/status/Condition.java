@@ -95,8 +95,9 @@ public record Condition(Name name, String what, String action) {
                 + "the named machine lists the files: restore or delete them, and run 'cairn device replace NR PATH DIR' for the named device"),
         /// A disk failed within 5 minutes, but not within 30 s.
         DEVICE_RECOVERED(Severity.WARNING, "the disk has not failed since: look at the kernel's log for it, and replace it if this recurs"),
-        /// A rebuild has failed, or stood still for a minute.
+        /// A conversion lacks room or devices.
         CONVERSION_STALLED(Severity.WARNING, "delete files, add a device with 'cairn device add PATH DIR', or choose another form"),
+        /// A rebuild has failed, or stood still for a minute.
         REPAIR_STALLED(Severity.WARNING, "repair needs a mount, a device that is in and has the blocks, and a disk that takes writes; give a full one room, "
                 + "or run 'cairn device replace NR PATH DIR' on the machine of one that fails. That one is rebuilt without a command only "
                 + "if other machines have room for its copies"),
