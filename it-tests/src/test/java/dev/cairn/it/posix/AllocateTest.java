@@ -44,7 +44,7 @@ class AllocateTest extends PosixTest {
     void what_is_allocated_is_taken_from_the_free_space_and_comes_back() {
         aloneHere();
         int size = 32 << 20;
-        long before = atRest();
+        long before = baseline();
         ok(root.fallocate(fd, 0, 0, size));
         assertThat(root.fstat(fd).blocks()).isGreaterThanOrEqualTo(size / 512);
         ok(root.fsync(fd));
@@ -60,7 +60,7 @@ class AllocateTest extends PosixTest {
         aloneHere();
         int size = 32 << 20;
         root.pwrite(fd, bytes("content"), 0);
-        long before = atRest();
+        long before = baseline();
         var ways = java.util.List.<java.util.function.LongSupplier>of(() -> root.ftruncate(fd, 7), () -> root.truncate(at("f"), 7),
                 () -> root.close(ok(root.open(at("f"), O_WRONLY | O_TRUNC, 0))), () -> root.close(ok(root.open(at("f"), O_WRONLY | O_TRUNC, 0))));
         for (var way : ways) {
@@ -178,7 +178,7 @@ class AllocateTest extends PosixTest {
     void the_blocks_of_an_unlinked_file_come_back_after_its_last_close() {
         aloneHere();
         int size = 32 << 20;
-        long before = atRest();
+        long before = baseline();
         var part = LengthTest.filled(1 << 20, 'x');
         for (int at = 0; at < size; at += part.length) assertThat(root.pwrite(fd, part, at)).isEqualTo(part.length);
         ok(root.fsync(fd));
@@ -194,12 +194,21 @@ class AllocateTest extends PosixTest {
         Assumptions.assumeTrue(VolumeUnderTest.isMount(), "not a mount of its own");
     }
 
-    /// The files of the previous test go in the background.
-    /// A new cluster still grows by whole chunks, and its free space follows discards and the other mounts' shares with a delay.
+    /// The files of the previous test go in the background. After a cluster has grown or has been full, its other mounts hold new shares
+    /// until they have been idle for a commit interval. So the free space has to rest for more than two such intervals.
+    private long baseline() {
+        return Boolean.getBoolean("cairn.posix.cluster") ? atRest(Duration.ofSeconds(12)) : atRest();
+    }
+
+    /// The free space of a cluster follows discards with a delay.
     private long atRest() {
+        return atRest(Duration.ofMillis(VolumeUnderTest.ownsDisks() ? 4000 : 500));
+    }
+
+    private long atRest(Duration rest) {
         var last = new AtomicLong(-1);
         return org.awaitility.Awaitility.await("free space that stays the same").pollInSameThread()
-                .during(Duration.ofMillis(VolumeUnderTest.ownsDisks() ? 4000 : 500)).atMost(Duration.ofMinutes(2))
+                .during(rest).atMost(Duration.ofMinutes(2))
                 .until(this::settled, now -> Math.abs(now - last.getAndSet(now)) < 1 << 20);
     }
 
