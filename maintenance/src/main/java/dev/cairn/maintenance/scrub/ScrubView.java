@@ -38,7 +38,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -61,7 +60,7 @@ final class ScrubView {
     private final Supplier<MountStatus> status;
     private final ChunkIo reading;
     private final Waiting time;
-    private final IntFunction<Executor> readers;
+    private final IntFunction<DiskReader> readers;
     private final AtomicBoolean closed;
     private final ReadTx snapshot;
     private final long openedByRid;
@@ -74,11 +73,11 @@ final class ScrubView {
     ///
     /// @param reading see [MountClient#reading]
     ScrubView(Submitter mount, Supplier<MountStatus> status, ChunkIo reading, Waiting time, BooleanSupplier readOnly) {
-        this(mount, status, reading, time, readOnly, _ -> Runnable::run);
+        this(mount, status, reading, time, readOnly, _ -> new DiskReader(Runnable::run));
     }
 
     private ScrubView(Submitter mount, Supplier<MountStatus> status, ChunkIo reading, Waiting time, BooleanSupplier readOnly,
-            IntFunction<Executor> readers) {
+            IntFunction<DiskReader> readers) {
         this.readers = readers;
         this.mount = mount;
         this.status = status;
@@ -203,13 +202,13 @@ final class ScrubView {
         throw new CancellationException("the mount has ended");
     }
 
-    private static IntFunction<Executor> threadForEachDevice() {
-        var threads = new ConcurrentHashMap<Integer, Executor>();
-        return nr -> threads.computeIfAbsent(nr, _ -> Threads.pool("cairn-scrub-read-" + nr, 1));
+    private static IntFunction<DiskReader> threadForEachDevice() {
+        var threads = new ConcurrentHashMap<Integer, DiskReader>();
+        return nr -> threads.computeIfAbsent(nr, _ -> new DiskReader(Threads.pool("cairn-scrub-read-" + nr, 1)));
     }
 
     /// Carries out the reads of all sweeps at a device one after the other, so that its head does not move back and forth among them.
-    Executor readerOf(int device) {
+    DiskReader readerOf(int device) {
         return readers.apply(device);
     }
 

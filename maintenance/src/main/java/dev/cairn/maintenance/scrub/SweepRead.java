@@ -37,9 +37,11 @@ final class SweepRead implements AutoCloseable {
 
     SweepRead(ScrubView live, List<Piece> pieces, List<Copy> copies) {
         this.pieces = pieces;
+        boolean forDigest = pieces.getFirst().contents() instanceof Window.ForDigest;
         for (var copy : copies) {
             var memory = new TransferMemory(spanBytes());
-            parts.add(new Part(copy, memory, CompletableFuture.supplyAsync(() -> read(live, copy, memory), live.readerOf(copy.device()))));
+            parts.add(new Part(copy, memory, CompletableFuture.supplyAsync(() -> read(live, copy, memory),
+                    read -> live.readerOf(copy.device()).submit(read, forDigest))));
         }
     }
 

@@ -1,5 +1,6 @@
 package dev.cairn.maintenance.scrub;
 
+import dev.cairn.allocator.Stripes;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
@@ -320,8 +321,12 @@ final class Window {
     }
 
     private Copy drawn(Stream<Copy> copies) {
+        return drawn(copies, inode.ino);
+    }
+
+    private static Copy drawn(Stream<Copy> copies, long lot) {
         var sorted = copies.sorted().toList();
-        return sorted.get(Math.floorMod(inode.ino, sorted.size()));
+        return sorted.get(Math.floorMod(lot, sorted.size()));
     }
 
     /// It does not depend on which devices are in, or a pass that returns would count files that another one has counted.
@@ -365,8 +370,9 @@ final class Window {
         var device = live.map(map -> map.device(disk.getDevice()));
         var near = route.targets().stream().filter(target -> device != null && node(target).equals(device.getNodeId())).toList();
         var sums = Scrubbing.sums(items, inode.ino, part);
-        add(route, drawn((near.isEmpty() ? route.targets() : near).stream().map(Route.Target::copy)), sums.length * BLOCK, file.order(0),
-                new ForDigest(file, part.first(), sums));
+        // The replicas take turns by the stripe, or one disk of each pair would do all these reads.
+        var copy = drawn((near.isEmpty() ? route.targets() : near).stream().map(Route.Target::copy), part.place() / Stripes.BLOCKS);
+        add(route, copy, sums.length * BLOCK, file.order(0), new ForDigest(file, part.first(), sums));
     }
 
     private void addPart(Route route, List<Copy> own, Mapping part) {
