@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceQueue.Entry;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashSet;
+import java.util.OptionalLong;
 import java.util.Set;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -71,6 +72,7 @@ final class IoScheduler {
     /// A running flush of so little that its time is the fixed cost of a flush.
     private @Nullable Entry probe;
     private int flushes;
+    private OptionalLong flushEndedNanos = OptionalLong.empty();
     private long sliceNanos;
     /// What background work may move while streams use the device.
     private long creditBytes;
@@ -85,6 +87,7 @@ final class IoScheduler {
     /// @param waiting the oldest first
     @Nullable Entry next(Collection<Entry> waiting, long nowNanos) {
         boolean flushWaits = false;
+        boolean readsPause = round != null && isOccasionalFlush(round.entry);
         for (var entry : waiting) {
             if (entry.call().operation().flushes()) {
                 // Two passes over different pages would make the disk seek between them.
@@ -92,11 +95,13 @@ final class IoScheduler {
                     return entry;
                 }
                 flushWaits = true;
+                readsPause |= isOccasionalFlush(entry);
             }
         }
         for (var entry : waiting) {
             var operation = entry.call().operation();
-            if (!operation.flushes() && (isCached(operation) ? mayDirty(operation, flushWaits) : mayTransfer(operation, nowNanos))
+            if (!operation.flushes()
+                    && (isCached(operation) ? mayDirty(operation, flushWaits) : mayTransfer(operation, readsPause, nowNanos))
                     && (operation.priority() != IoPriority.BACKGROUND || creditBytes > 0 || !streamsWork())) {
                 return isLocal && Elevator.sorts(operation) ? elevator.next(entry, waiting, nowNanos) : entry;
             }
@@ -116,9 +121,15 @@ final class IoScheduler {
         return !isRoundDue() || (!hasDirtyWindows(1) && readBytes + dirty.bytes + write.bytes() <= bytes.within(roundNanos()));
     }
 
-    private boolean mayTransfer(DeviceOperation operation, long nowNanos) {
+    /// Large reads pause for such a flush. They would starve if they did so for a program that flushes all the time.
+    private boolean isOccasionalFlush(Entry entry) {
+        return entry.call().operation().flushes()
+                && (flushEndedNanos.isEmpty() || entry.sinceNanos() - flushEndedNanos.getAsLong() > SLICE_NANOS);
+    }
+
+    private boolean mayTransfer(DeviceOperation operation, boolean readsPause, long nowNanos) {
         // Linux lets reads overtake a write-back, so without this bound a round and each flush behind it take many slices.
-        if (operation.priority() != IoPriority.INTERACTIVE && round != null && roundReadBytes >= windowBytes() / 2
+        if (operation.priority() != IoPriority.INTERACTIVE && round != null && (readsPause || roundReadBytes >= windowBytes() / 2)
                 && nowNanos - round.sinceNanos < STALL_NANOS) {
             return false;
         }
@@ -151,9 +162,9 @@ final class IoScheduler {
         return dirty.bytes >= count * bytes.within(roundNanos()) || dirty.regions.size() >= count * seeks.within(roundNanos());
     }
 
-    /// Each further stream costs a seek in each round, and a third of a slice keeps that a small part of the time.
+    /// Each stream costs a seek in each round, and half a slice for each keeps that a small part of the time.
     private long roundNanos() {
-        return sliceNanos + Math.clamp(dirty.places - 1L, 0, PLACES_MAX - 1) * SLICE_NANOS / 3;
+        return sliceNanos + Math.clamp(dirty.places - 2L, 0, PLACES_MAX - 2) * SLICE_NANOS / 2;
     }
 
     private boolean isRoundDue() {
@@ -224,6 +235,9 @@ final class IoScheduler {
         }
         if (emptiesCache(operation)) {
             flushes--;
+        }
+        if (operation.flushes()) {
+            flushEndedNanos = OptionalLong.of(nowNanos);
         }
         if (entry.equals(probe)) {
             probe = null;
