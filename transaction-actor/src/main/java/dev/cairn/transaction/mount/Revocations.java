@@ -115,7 +115,8 @@ final class Revocations {
         }
         lock.kernelTold = true;
         if (!transactions.mayHandOver(lock)) {
-            commits.soon();
+            // Otherwise the running commit is enough, and a further one would hold up the next fsync.
+            if (transactions.hasOpenChanges(lock)) commits.soon();
             return;
         }
         if (lock.held == LockMode.WRITE) transactions.stopCarrying();

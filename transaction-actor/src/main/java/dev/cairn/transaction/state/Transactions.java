@@ -285,8 +285,12 @@ public final class Transactions {
     /// Whether a lock may go to another mount now: what was changed under it is committed, and no run is on its way that holds
     /// carried items of before: it would come after the next holder's commit and hide it.
     public boolean mayHandOver(Lock lock) {
-        boolean changed = lock.changedIn != 0 && (lock.changedIn == open.seq || frozen != null && lock.changedIn == frozen.seq);
+        boolean changed = hasOpenChanges(lock) || lock.changedIn != 0 && frozen != null && lock.changedIn == frozen.seq;
         return !changed && (frozen == null || lock.held != LockMode.WRITE || carried.isEmpty());
+    }
+
+    public boolean hasOpenChanges(Lock lock) {
+        return lock.changedIn != 0 && lock.changedIn == open.seq;
     }
 
     /// A lock goes to another mount: its newer versions must not be covered by what this mount would carry into a later run.

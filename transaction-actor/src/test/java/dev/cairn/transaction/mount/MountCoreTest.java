@@ -27,6 +27,7 @@ import dev.cairn.proto.VolumeGrew;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.run.BlockCache;
 import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -267,6 +268,27 @@ class MountCoreTest {
         answers.clear();
         allocatorLags = true;
         return sentOn(new MountEvent.CommitWritten(null, null, false));
+    }
+
+    @Test
+    void a_revoke_during_the_commit_of_its_changes_causes_no_further_commit() {
+        var space = SpaceGrant.newBuilder().setReport(FULL).addMetadata(Extent.newBuilder().setStart(100).setCount(1000));
+        var grew = ServerMessage.newBuilder().setRid(RID).setTerm(1).setVolumeGrew(VolumeGrew.getDefaultInstance()).build();
+        on(answer(sentOn(new MountEvent.Heard(grew)), ServerReply.newBuilder().setRefilled(space)));
+        var lock = sentOn(operation("chmod", Operation.Hold.MODIFY, false, tx -> {
+            tx.lockInode(1, LockMode.WRITE);
+            tx.put(new Key((byte) 1, 1, (byte) 1, 0, 0), new byte[1]);
+        }));
+        grant(lock);
+        on(new MountEvent.Commit(error -> answers.add("fsync " + error)));
+        nowNanos = SECOND;
+        revoke(lock);
+        var commit = sentOn(new MountEvent.CommitWritten(null, null, false));
+
+        assertThat(commit.getCommitLog().getReleasedCount()).isOne();
+        assertThat(on(answer(commit, ServerReply.newBuilder().setCommitted(LogCommitted.newBuilder().setNextSeq(12)))))
+                .noneMatch(MountEffect.WriteCommit.class::isInstance);
+        assertThat(answers).containsExactly("chmod", "fsync null");
     }
 
     @Test
