@@ -37,8 +37,8 @@ final class WriteBehind extends ForwardingDevice {
     private static final int BATCH_BYTES_MAX = 1 << 20;
     /// A commit waits for the buffer, so streams may fill it only with what the devices take in this time.
     private static final long WINDOW_NANOS = Duration.ofMillis(60).toNanos();
-    /// Three of the kernel's writes, and their unaligned ends.
-    private static final int WINDOW_BYTES_MIN = 1600 << 10;
+    /// Two whole batches, and their unaligned ends. With less, a link rests while an answer is on its way.
+    private static final int WINDOW_BYTES_MIN = 2112 << 10;
     /// The rest of the buffer is for the write that crosses this bound, and for small writes.
     private static final int WINDOW_BYTES_MAX = 8 << 20;
     /// Fewer queued bytes, in at most so many batches, wait for more bytes or for the flush.
