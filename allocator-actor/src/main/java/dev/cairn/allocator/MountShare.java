@@ -63,7 +63,7 @@ public final class MountShare {
 
     /// For one data device.
     public MountShare() {
-        this(new Stripes(_ -> null), _ -> 1);
+        this(new Stripes(_ -> null, _ -> 0), _ -> 1);
     }
 
     /// @param sectorBlocks how many blocks share the sectors of a data block

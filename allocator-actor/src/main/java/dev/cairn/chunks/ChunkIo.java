@@ -8,6 +8,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.FencedException;
+import dev.cairn.block.IoPriority;
 import dev.cairn.proto.VolumeDevice;
 import java.time.Duration;
 import java.util.List;
@@ -96,6 +97,7 @@ public final class ChunkIo {
     private final Waiting waiting;
     private final Map<Caller, Wait> waits = new ConcurrentHashMap<>();
     private final Runnable wakeAll = this::wakeAll;
+    private final WriteLatencies writeLatencies = new WriteLatencies();
 
     /// For one mount.
     public ChunkIo(MountChunks chunks, DeviceDirectory directory, DeviceUser user, Admission admission) {
@@ -145,6 +147,10 @@ public final class ChunkIo {
 
     public MountChunks chunks() {
         return chunks.get();
+    }
+
+    public WriteLatencies writeLatencies() {
+        return writeLatencies;
     }
 
     public ChunkedDevice device(Role space) {
@@ -279,8 +285,12 @@ public final class ChunkIo {
             }
         }
         transfer.memory.retain();
+        long beganNanos = nowNanos();
         var reply = device.ask(call);
         var _ = reply.whenComplete((_, _) -> {
+            if (transfer.operation instanceof DeviceOperation.Write write && write.priority() == IoPriority.STREAM && !write.durable()) {
+                writeLatencies.record(transfer.device.getNr(), nowNanos() - beganNanos);
+            }
             transfer.memory.close();
             caller.wake();
         });

@@ -39,7 +39,7 @@ class MountShareTest {
     @ParameterizedTest
     @ValueSource(ints = {2, 4, 8})
     void with_parity_sectors_with_committed_blocks_are_used_last_and_no_block_is_lost(int k) {
-        var share = new MountShare(new Stripes(_ -> null), _ -> k);
+        var share = new MountShare(new Stripes(_ -> null, _ -> 0), _ -> k);
         supply(share, new Extent(1001, 20_000));
         var committed = new ExtentSet(List.of(new Extent(0, 1001), new Extent(21_001, 99)));
         var free = new ExtentSet(List.of(new Extent(1001, 20_000)));

@@ -77,8 +77,9 @@ public final class MountCore {
     public MountCore(MountSettings settings, Consumer<MountEvent> inbox, long nowNanos) {
         this.settings = settings;
         effects = new Effects(inbox, nowNanos);
-        var share = new MountShare(new Stripes(block -> settings.chunkIo().chunks().look(map -> map.stripedChunkAt(block))),
-                block -> settings.data().sectorBlocks(block * settings.data().blockBytes()));
+        var stripes = new Stripes(block -> settings.chunkIo().chunks().look(map -> map.stripedChunkAt(block)),
+                device -> settings.chunkIo().writeLatencies().meanNanos(device));
+        var share = new MountShare(stripes, block -> settings.data().sectorBlocks(block * settings.data().blockBytes()));
         transactions = new Transactions(share, settings.cache(), settings.data(), settings.dirtyBytesMax(),
                 lock -> effects.later(() -> lockUnused(lock)));
         session = new ServerSession(settings.fsid(), settings.rid(), effects);

@@ -11,6 +11,7 @@ import dev.cairn.allocator.Stripes;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.ShareLocality;
+import dev.cairn.chunks.WriteLatencies;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
@@ -21,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -41,8 +43,23 @@ class AllDisksTest {
     @ParameterizedTest
     @ValueSource(strings = {"aaaaa", "a bb cc"})
     void aStreamFarShorterThanAChunkUsesSixDisksAlike(String machines) {
+        assertThat(streamedMibByDevice(machines, new WriteLatencies()).values()).hasSize(6)
+                .allSatisfy(mib -> assertThat(mib).isBetween(64, 96));
+    }
+
+    @Test
+    void aBusyDiskGetsFewerStripesUntilItHasRecovered() {
+        var latencies = new WriteLatencies();
+        IntStream.range(0, 100).forEach(_ -> latencies.record(0, 200_000_000));
+        assertThat(streamedMibByDevice("a bb cc", latencies).get(0)).isBetween(16, 56);
+
+        IntStream.range(0, 300).forEach(_ -> latencies.record(0, 100_000));
+        assertThat(streamedMibByDevice("a bb cc", latencies).get(0)).isBetween(64, 96);
+    }
+
+    private static Map<Integer, Integer> streamedMibByDevice(String machines, WriteLatencies latencies) {
         var volume = volume(16_000 * GIB, machines);
-        var share = new MountShare(new Stripes(volume.map::stripedChunkAt), _ -> 1);
+        var share = new MountShare(new Stripes(volume.map::stripedChunkAt, latencies::meanNanos), _ -> 1);
         share.take(new AllocatorEffect.Supply(List.of(), volume.draft.dataChoice.choose(PlacedVolume.RID, 0, 512), share.terms(), false));
         var mibByDevice = new TreeMap<Integer, Integer>();
         long goal = 0;
@@ -53,9 +70,8 @@ class AllDisksTest {
             goal = blocks.end();
             volume.map.chunkAt(Role.DATA, blocks.start()).copies().forEach(copy -> mibByDevice.merge(copy.device(), 1, Integer::sum));
         }
-
-        assertThat(mibByDevice.values()).hasSize(6).allSatisfy(mib -> assertThat(mib).isBetween(64, 96));
         assertThat(extents).isLessThan(64);
+        return mibByDevice;
     }
 
     @Test
