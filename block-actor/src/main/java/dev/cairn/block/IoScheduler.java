@@ -129,7 +129,8 @@ final class IoScheduler {
 
     private boolean mayTransfer(DeviceOperation operation, boolean readsPause, long nowNanos) {
         // Linux lets reads overtake a write-back, so without this bound a round and each flush behind it take many slices.
-        if (operation.priority() != IoPriority.INTERACTIVE && round != null && (readsPause || roundReadBytes >= windowBytes() / 2)
+        boolean exceedsShare = roundReadBytes > 0 && roundReadBytes + operation.bytes() / 2 > windowBytes() / 2;
+        if (operation.priority() != IoPriority.INTERACTIVE && round != null && (readsPause || exceedsShare)
                 && nowNanos - round.sinceNanos < STALL_NANOS) {
             return false;
         }
