@@ -37,8 +37,10 @@ final class WriteBehind extends ForwardingDevice {
     private static final int BATCH_BYTES_MAX = 1 << 20;
     /// A commit waits for the buffer, so streams may fill it only with what the devices take in this time.
     private static final long WINDOW_NANOS = Duration.ofMillis(60).toNanos();
-    /// Two whole batches, and their unaligned ends. With less, a link rests while an answer is on its way.
-    private static final int WINDOW_BYTES_MIN = 2112 << 10;
+    /// The buffer and the flush behind it share this time. Quick flushes thus allow twice the window, which a slow link needs.
+    private static final long COMMIT_NANOS = Duration.ofMillis(220).toNanos();
+    /// Three of the kernel's writes, and their unaligned ends.
+    private static final int WINDOW_BYTES_MIN = 1600 << 10;
     /// The rest of the buffer is for the write that crosses this bound, and for small writes.
     private static final int WINDOW_BYTES_MAX = 8 << 20;
     /// Fewer queued bytes, in at most so many batches, wait for more bytes or for the flush.
@@ -103,6 +105,7 @@ final class WriteBehind extends ForwardingDevice {
     /// Those that are not written yet, the oldest first.
     private final ArrayDeque<Batch> batches = new ArrayDeque<>();
     private long allocatedBytes;
+    private volatile long windowNanos = WINDOW_NANOS;
     private volatile long lastNr;
     private volatile boolean isEmpty = true;
     private int running;
@@ -174,7 +177,7 @@ final class WriteBehind extends ForwardingDevice {
             waitNanos = Math.max(waitNanos, leftNanos);
             bytes += leftNanos < 0 || batch.isHeld() ? 0 : batch.bytes;
         }
-        return bytes > throughput.within(WINDOW_NANOS) || allocatedBytes >= WINDOW_BYTES_MAX ? waitNanos : 0;
+        return bytes > throughput.within(windowNanos) || allocatedBytes >= WINDOW_BYTES_MAX ? waitNanos : 0;
     }
 
     private Batch queuedBefore(long byteOffset) {
@@ -411,7 +414,9 @@ final class WriteBehind extends ForwardingDevice {
     public void flush() throws DeviceException {
         long throughNr = lastNr;
         await(batch -> batch.nr <= throughNr, true);
+        long beganNanos = clockNanos.getAsLong();
         device.flush();
+        windowNanos = Math.clamp(COMMIT_NANOS - (clockNanos.getAsLong() - beganNanos), WINDOW_NANOS, 2 * WINDOW_NANOS);
     }
 
     /// No batch begins any more, and a flush that would need one fails. This does not wait.

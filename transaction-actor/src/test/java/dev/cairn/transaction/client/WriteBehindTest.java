@@ -248,10 +248,25 @@ class WriteBehindTest {
         assertThat(mebibytesBufferedAt(Duration.ofMillis(5))).isEqualTo(8);
     }
 
+    @Test
+    void a_quick_flush_leaves_the_buffer_more_of_a_commits_time() throws Exception {
+        assertThat(mebibytesBufferedAt(Duration.ofMillis(25), Duration.ofMillis(10))).isEqualTo(4);
+    }
+
     private int mebibytesBufferedAt(Duration perMebibyte) throws Exception {
+        return mebibytesBufferedAt(perMebibyte, Duration.ofMillis(250));
+    }
+
+    private int mebibytesBufferedAt(Duration perMebibyte, Duration perFlush) throws Exception {
+        var remote = new ForwardingDevice(new Remote(disk)) {
+            @Override
+            public void flush() {
+                nowNanos.addAndGet(perFlush.toNanos());
+            }
+        };
         var flows = new AtomicBoolean(true);
         var held = new CompletableFuture<Void>();
-        var buffer = new WriteBehind(new Remote(disk), (_, _) -> {
+        var buffer = new WriteBehind(remote, (_, _) -> {
             nowNanos.addAndGet(perMebibyte.toNanos());
             return flows.get() ? CompletableFuture.completedFuture(null) : held;
         }, nowNanos::get);
@@ -259,6 +274,7 @@ class WriteBehindTest {
         for (int nr = 0; nr < 20; nr++) {
             buffer.writeBehind(0, mebibyte);
         }
+        buffer.flush();
         flows.set(false);
         var taken = new AtomicInteger();
         var stream = new FutureTask<Void>(() -> {
