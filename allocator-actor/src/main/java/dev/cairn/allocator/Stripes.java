@@ -13,7 +13,7 @@ public final class Stripes {
     /// 4 MiB: longer than a seek on a hard disk, and short enough for the kernel to read several ahead.
     public static final int BLOCKS = 1024;
     private static final int CANDIDATES_MAX = 128;
-    /// A device counts double for each such time that its writes take longer than those of the quickest one.
+    /// A device's weight doubles with each such delay beyond the latency of the quickest device.
     private static final double DOUBLING_NANOS = 15e6;
     /// Even the busiest device gets some stripes, which show when it has recovered.
     private static final double WEIGHT_MAX = 4;

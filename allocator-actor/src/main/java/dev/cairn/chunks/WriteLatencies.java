@@ -9,7 +9,7 @@ import org.jspecify.annotations.NullMarked;
 /// window is full, so this shows what other machines and copy jobs ask of the disks. Safe for many threads.
 ///
 /// The disks of a node share one figure, unless one is far slower, as the source of a rebuild is. Otherwise chance would upset
-/// their rotation, which costs half as many seeks again.
+/// their rotation, which costs about 50 % more seeks.
 @NullMarked
 public final class WriteLatencies {
     /// About twenty stripes, so that one collision with another stream changes little.

@@ -115,7 +115,7 @@ final class Revocations {
         }
         lock.kernelTold = true;
         if (!transactions.mayHandOver(lock)) {
-            // Otherwise the running commit is enough, and a further one would hold up the next fsync.
+            // Without open changes the running commit is enough, and a further one would hold up the next fsync.
             if (transactions.hasOpenChanges(lock)) commits.soon();
             return;
         }
