@@ -15,6 +15,7 @@
     <module>proto</module>
     <module>block-actor</module>
     <module>allocator-actor</module>
+    <module>replication</module>
     <module>transaction-actor</module>
     <module>filesystem</module>
     <module>fuse-bridge</module>
@@ -72,6 +73,7 @@
       <dependency><groupId>dev.cairn</groupId><artifactId>proto</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>block-actor</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>allocator-actor</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>dev.cairn</groupId><artifactId>replication</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>transaction-actor</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>filesystem</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>fuse-bridge</artifactId><version>${project.version}</version></dependency>

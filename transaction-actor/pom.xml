@@ -7,7 +7,7 @@
   <artifactId>transaction-actor</artifactId>
   <description>Items, runs, commit logs, merge, lock client, transaction coordinator.</description>
   <dependencies>
-    <dependency><groupId>dev.cairn</groupId><artifactId>allocator-actor</artifactId></dependency>
+    <dependency><groupId>dev.cairn</groupId><artifactId>replication</artifactId></dependency>
     <dependency><groupId>dev.cairn</groupId><artifactId>block-actor</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>at.yawk.lz4</groupId><artifactId>lz4-java</artifactId></dependency>
     <dependency><groupId>io.micrometer</groupId><artifactId>micrometer-core</artifactId></dependency>

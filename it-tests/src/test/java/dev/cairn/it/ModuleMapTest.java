@@ -23,7 +23,8 @@ class ModuleMapTest {
                 .layer("linux").definedBy("dev.cairn.linux..")
                 .layer("block").definedBy("dev.cairn.block..")
                 .layer("link").definedBy("dev.cairn.link..")
-                .layer("allocator").definedBy("dev.cairn.allocator..", "dev.cairn.chunks")
+                .layer("allocator").definedBy("dev.cairn.allocator..")
+                .layer("replication").definedBy("dev.cairn.replication..")
                 .layer("transaction").definedBy("dev.cairn.transaction..")
                 .layer("filesystem").definedBy("dev.cairn.filesystem..")
                 .layer("fuse").definedBy("dev.cairn.fuse..")
@@ -37,12 +38,13 @@ class ModuleMapTest {
                 .whereLayer("block").mayOnlyAccessLayers("proto", "linux")
                 .whereLayer("link").mayOnlyAccessLayers("proto", "block")
                 .whereLayer("allocator").mayOnlyAccessLayers("proto", "block")
-                .whereLayer("transaction").mayOnlyAccessLayers("proto", "block", "allocator")
-                .whereLayer("filesystem").mayOnlyAccessLayers("proto", "block", "allocator", "transaction")
-                .whereLayer("fuse").mayOnlyAccessLayers("proto", "linux", "block", "allocator", "transaction", "filesystem")
+                .whereLayer("replication").mayOnlyAccessLayers("proto", "block", "allocator")
+                .whereLayer("transaction").mayOnlyAccessLayers("proto", "block", "allocator", "replication")
+                .whereLayer("filesystem").mayOnlyAccessLayers("proto", "block", "allocator", "replication", "transaction")
+                .whereLayer("fuse").mayOnlyAccessLayers("proto", "linux", "block", "allocator", "replication", "transaction", "filesystem")
                 .whereLayer("text").mayOnlyAccessLayers("proto", "linux", "block")
                 .whereLayer("tier").mayOnlyAccessLayers("proto", "linux", "block", "transaction", "filesystem", "fuse", "text")
-                .whereLayer("quorum").mayOnlyAccessLayers("proto", "block", "link", "allocator", "transaction")
+                .whereLayer("quorum").mayOnlyAccessLayers("proto", "block", "link", "allocator", "replication", "transaction")
                 .check(classes);
     }
 

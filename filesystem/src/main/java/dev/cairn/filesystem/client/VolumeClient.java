@@ -2,7 +2,6 @@ package dev.cairn.filesystem.client;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.PartialBlockException;
-import dev.cairn.chunks.MountChunks;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
@@ -10,6 +9,7 @@ import dev.cairn.filesystem.data.Writes;
 import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Time;
+import dev.cairn.replication.io.MountChunks;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;

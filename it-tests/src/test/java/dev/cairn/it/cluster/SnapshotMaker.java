@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Formats;
-import dev.cairn.chunks.ChunkIo;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.ServerRequest;
@@ -13,6 +12,7 @@ import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.mount.Operation;

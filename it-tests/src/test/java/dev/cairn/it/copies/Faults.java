@@ -5,14 +5,14 @@ import static dev.cairn.it.copies.History.SERVER;
 import static dev.cairn.it.copies.Scheduler.MILLI;
 import static dev.cairn.it.copies.Scheduler.SECOND;
 
-import dev.cairn.chunks.Chunk;
-import dev.cairn.chunks.Code;
-import dev.cairn.chunks.Copy;
-import dev.cairn.chunks.Route.Target;
 import dev.cairn.it.copies.History.Flavour;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.quorum.server.decision.Incarnations;
+import dev.cairn.replication.io.Route.Target;
+import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.Code;
+import dev.cairn.replication.map.Copy;
 import java.util.List;
 import java.util.Set;
 import java.util.function.IntConsumer;

@@ -3,11 +3,11 @@ package dev.cairn.it.copies;
 import static dev.cairn.it.copies.Block.CELL_BYTES;
 import static dev.cairn.it.copies.Block.DATA_CELLS;
 
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.Code;
-import dev.cairn.chunks.Copy;
-import dev.cairn.chunks.ReedSolomon;
 import dev.cairn.it.copies.Violation.Kind;
+import dev.cairn.replication.io.ReedSolomon;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Code;
+import dev.cairn.replication.map.Copy;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 import java.util.Arrays;

@@ -1,11 +1,11 @@
 package dev.cairn.it.copies;
 
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.chunks.Chunk;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Chunk;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.HashMap;

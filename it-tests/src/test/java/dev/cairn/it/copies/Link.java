@@ -12,7 +12,7 @@ import dev.cairn.block.DeviceUser;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.block.simulated.SimulatedDevice;
-import dev.cairn.chunks.DeviceDirectory;
+import dev.cairn.replication.io.DeviceDirectory;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.concurrent.CompletableFuture;

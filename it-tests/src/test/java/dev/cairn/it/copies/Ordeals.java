@@ -4,9 +4,9 @@ import static dev.cairn.it.copies.Scheduler.SECOND;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.chunks.Spread;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.replication.planner.Spread;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;

@@ -2,13 +2,13 @@ package dev.cairn.it.copies;
 
 import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
-import dev.cairn.chunks.Copy;
 import dev.cairn.maintenance.scrub.SimulatedScrubber;
 import dev.cairn.proto.ScrubSuspect;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SweepStep;
 import dev.cairn.proto.Swept;
+import dev.cairn.replication.map.Copy;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;

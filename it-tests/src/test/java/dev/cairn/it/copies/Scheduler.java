@@ -1,6 +1,6 @@
 package dev.cairn.it.copies;
 
-import dev.cairn.chunks.Waiting;
+import dev.cairn.replication.io.Waiting;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.PriorityQueue;

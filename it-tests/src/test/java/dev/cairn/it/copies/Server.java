@@ -1,7 +1,6 @@
 package dev.cairn.it.copies;
 
 import dev.cairn.block.Extent;
-import dev.cairn.chunks.Copy;
 import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.Refused;
@@ -11,6 +10,7 @@ import dev.cairn.quorum.server.core.ServerCore;
 import dev.cairn.quorum.server.decision.Decision;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Copy;
 
 /// One term of the real server. It begins with a replay of the journal, and each decision is journalled before its messages leave.
 final class Server extends Scheduler.Life {

@@ -2,12 +2,12 @@ package dev.cairn.it.stress;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.chunks.ReedSolomon;
 import dev.cairn.it.OwnedCluster.Machine;
 import dev.cairn.it.TestVolume;
 import dev.cairn.it.posix.Linux;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.DiskScrub;
+import dev.cairn.replication.io.ReedSolomon;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Files;

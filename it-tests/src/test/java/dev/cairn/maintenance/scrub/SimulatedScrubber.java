@@ -1,9 +1,6 @@
 package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.chunks.ChunkIo;
-import dev.cairn.chunks.MountChunks;
-import dev.cairn.chunks.Waiting;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.ScrubSuspect;
@@ -11,6 +8,9 @@ import dev.cairn.proto.SoundBlocks;
 import dev.cairn.proto.SweepStep;
 import dev.cairn.proto.Swept;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.io.ChunkIo;
+import dev.cairn.replication.io.MountChunks;
+import dev.cairn.replication.io.Waiting;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.MountStatus;
 import dev.cairn.transaction.mount.Submitter;

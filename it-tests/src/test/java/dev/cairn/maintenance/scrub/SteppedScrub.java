@@ -2,10 +2,10 @@ package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.Extent;
-import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.SweepStep;
+import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.transaction.client.MountClient;
 import java.util.ArrayList;
 import java.util.List;

@@ -1,10 +1,10 @@
 package dev.cairn.transaction.mount;
 
-import dev.cairn.chunks.ChunkIo;
 import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.replication.io.ChunkIo;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.time.Duration;
 import java.util.function.Consumer;

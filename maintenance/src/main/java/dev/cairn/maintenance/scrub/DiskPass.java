@@ -1,13 +1,13 @@
 package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.chunks.ChunkIo;
-import dev.cairn.chunks.ChunkMap;
 import dev.cairn.link.Link;
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.Swept;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.io.ChunkIo;
+import dev.cairn.replication.map.ChunkMap;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;

@@ -1,11 +1,11 @@
 package dev.cairn.maintenance.scrub;
 
-import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.ScrubSuspect;
 import dev.cairn.proto.SweepStep;
 import dev.cairn.proto.Swept;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.ChunkMap;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Objects;

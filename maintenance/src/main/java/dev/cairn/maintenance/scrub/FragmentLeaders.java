@@ -1,12 +1,12 @@
 package dev.cairn.maintenance.scrub;
 
-import dev.cairn.chunks.Chunk;
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.Copy;
-import dev.cairn.chunks.Route;
-import dev.cairn.chunks.Route.Target;
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.io.Route;
+import dev.cairn.replication.io.Route.Target;
+import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Copy;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;

@@ -1,7 +1,6 @@
 package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.chunks.ChunkMap;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.ScrubProgress;
@@ -9,6 +8,7 @@ import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubReport.State;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.transaction.run.RunScrub;
 import java.time.Instant;
 import java.util.ArrayList;

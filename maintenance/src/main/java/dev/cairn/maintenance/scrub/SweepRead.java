@@ -1,10 +1,10 @@
 package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.chunks.Copy;
-import dev.cairn.chunks.ReedSolomon;
-import dev.cairn.chunks.TransferMemory;
 import dev.cairn.maintenance.scrub.Window.Piece;
+import dev.cairn.replication.io.ReedSolomon;
+import dev.cairn.replication.io.TransferMemory;
+import dev.cairn.replication.map.Copy;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 import java.util.BitSet;

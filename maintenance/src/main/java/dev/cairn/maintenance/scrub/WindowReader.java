@@ -4,7 +4,6 @@ import static dev.cairn.maintenance.scrub.DiskPassCore.PATIENCE;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.Extent;
-import dev.cairn.chunks.Copy;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
@@ -15,6 +14,7 @@ import dev.cairn.maintenance.scrub.Window.OfRun;
 import dev.cairn.maintenance.scrub.Window.Piece;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.Swept;
+import dev.cairn.replication.map.Copy;
 import dev.cairn.transaction.Errno;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayDeque;

@@ -4,13 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
-import dev.cairn.chunks.Chunk;
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.Copy;
-import dev.cairn.chunks.Route;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.io.Route;
+import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Copy;
 import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.params.ParameterizedTest;

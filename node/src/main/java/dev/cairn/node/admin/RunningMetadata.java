@@ -3,12 +3,12 @@ package dev.cairn.node.admin;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceUser;
-import dev.cairn.chunks.ChunkIo;
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.DeviceDirectory;
-import dev.cairn.chunks.MountChunks;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.replication.io.ChunkIo;
+import dev.cairn.replication.io.DeviceDirectory;
+import dev.cairn.replication.io.MountChunks;
+import dev.cairn.replication.map.ChunkMap;
 import java.time.Duration;
 
 /// The metadata space of a running volume, for a reader that is no mount. Nobody tells such a reader of a newer map, so it asks for one

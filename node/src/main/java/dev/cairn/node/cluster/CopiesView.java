@@ -1,9 +1,6 @@
 package dev.cairn.node.cluster;
 
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.Code;
-import dev.cairn.chunks.Spread;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCopies;
@@ -11,6 +8,9 @@ import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Code;
+import dev.cairn.replication.planner.Spread;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import java.time.Duration;

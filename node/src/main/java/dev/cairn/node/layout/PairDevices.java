@@ -2,8 +2,8 @@ package dev.cairn.node.layout;
 
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.node.secret.SecretKeeper;
+import dev.cairn.replication.io.DeviceDirectory;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;

@@ -2,8 +2,6 @@ package dev.cairn.node.layout;
 
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.link.LinkRefusedException;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.RemoteDevice;
@@ -14,6 +12,8 @@ import dev.cairn.node.secret.SecretKeeper;
 import dev.cairn.quorum.access.RemoteQuorum;
 import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.server.decision.ServerSettings;
+import dev.cairn.replication.io.DeviceDirectory;
+import dev.cairn.replication.map.ChunkMap;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;

@@ -1,8 +1,8 @@
 package dev.cairn.quorum.history;
 
-import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.VolumeHistory;
+import dev.cairn.replication.map.ChunkMap;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;

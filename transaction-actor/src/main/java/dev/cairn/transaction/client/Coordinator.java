@@ -6,7 +6,7 @@ import dev.cairn.block.CallingThread;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceUser;
-import dev.cairn.chunks.CopyWorker;
+import dev.cairn.replication.io.CopyWorker;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.mount.CommitWriter;
 import dev.cairn.transaction.mount.MergeWorker;

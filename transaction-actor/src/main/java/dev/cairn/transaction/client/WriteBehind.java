@@ -8,7 +8,7 @@ import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.IoPriority;
 import dev.cairn.block.Throughput;
 import dev.cairn.block.UnreachableException;
-import dev.cairn.chunks.TransferMemory;
+import dev.cairn.replication.io.TransferMemory;
 import java.lang.foreign.MemorySegment;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -58,7 +58,7 @@ final class WriteBehind extends ForwardingDevice {
     /// A batch gets room for so many times its bytes.
     private static final int GROWTH = 8;
 
-    /// See [dev.cairn.chunks.AsyncWrites#write].
+    /// See [dev.cairn.replication.io.AsyncWrites#write].
     @FunctionalInterface
     interface Writer {
         CompletableFuture<Void> write(DeviceOperation.Write write, TransferMemory memory);

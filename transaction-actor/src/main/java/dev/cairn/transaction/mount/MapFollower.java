@@ -1,10 +1,6 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.block.Extent;
-import dev.cairn.chunks.ChunkIo;
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.Copy;
-import dev.cairn.chunks.MountChunks;
 import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.FollowMap;
@@ -12,6 +8,10 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.io.ChunkIo;
+import dev.cairn.replication.io.MountChunks;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Copy;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;

@@ -35,7 +35,7 @@ public sealed interface MountEffect {
     /// The allocator gets these in their order, and answers with [MountEvent.FromAllocator].
     record ToAllocator(AllocatorEvent event) implements MountEffect {}
 
-    /// For the [dev.cairn.chunks.CopyWorker]; ends with [MountEvent.CopyEnded].
+    /// For the [dev.cairn.replication.io.CopyWorker]; ends with [MountEvent.CopyEnded].
     record Copy(CopyJob job, long term) implements MountEffect {}
 
     /// Flushes both spaces, so that earlier writes can be reported. `then` comes whatever the outcome.

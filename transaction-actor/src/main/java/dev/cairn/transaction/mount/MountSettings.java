@@ -1,7 +1,7 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.block.BlockDevice;
-import dev.cairn.chunks.ChunkIo;
+import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.transaction.run.BlockCache;
 import dev.cairn.transaction.run.Summary;
 import java.time.Duration;

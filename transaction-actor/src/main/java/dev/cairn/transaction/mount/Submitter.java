@@ -1,6 +1,6 @@
 package dev.cairn.transaction.mount;
 
-import dev.cairn.chunks.MountChunks;
+import dev.cairn.replication.io.MountChunks;
 
 /// Gives work to a mount. Usually the mount runs on the calling thread, so that the work has ended
 /// when `submit` returns; it may also end later, on any other thread.

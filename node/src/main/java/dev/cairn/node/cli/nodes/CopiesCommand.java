@@ -1,12 +1,12 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.chunks.Code;
-import dev.cairn.chunks.Spread;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
+import dev.cairn.replication.map.Code;
+import dev.cairn.replication.planner.Spread;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import java.io.IOException;

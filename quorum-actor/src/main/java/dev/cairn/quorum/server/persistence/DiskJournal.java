@@ -1,10 +1,10 @@
 package dev.cairn.quorum.server.persistence;
 
-import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.planner.Spread;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;

@@ -1,8 +1,8 @@
 package dev.cairn.quorum.server.persistence;
 
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.Spread;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.planner.Spread;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;

@@ -1,12 +1,12 @@
 package dev.cairn.quorum.server.persistence;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.planner.Spread;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;

@@ -1,8 +1,6 @@
 package dev.cairn.quorum.server.replication;
 
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.chunks.ChunkIo;
-import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
@@ -16,6 +14,8 @@ import dev.cairn.quorum.server.decision.Incarnations;
 import dev.cairn.quorum.server.decision.NodeTable;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.io.ChunkIo;
+import dev.cairn.replication.map.ChunkMap;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;

@@ -1,10 +1,10 @@
 package dev.cairn.quorum.server.replication;
 
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.chunks.Placement;
-import dev.cairn.chunks.Spread;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.planner.Placement;
+import dev.cairn.replication.planner.Spread;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;

@@ -2,10 +2,10 @@ package dev.cairn.quorum.server.replication;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.Extent;
-import dev.cairn.chunks.Chunk;
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.Copy;
 import dev.cairn.proto.CopyBlocks;
+import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Copy;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.NullMarked;

@@ -2,10 +2,10 @@ package dev.cairn.quorum.server.replication;
 
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
-import dev.cairn.chunks.Chunk;
-import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.ChunkMap;
 import java.util.List;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;

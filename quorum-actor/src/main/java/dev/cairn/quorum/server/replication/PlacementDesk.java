@@ -1,13 +1,13 @@
 package dev.cairn.quorum.server.replication;
 
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.chunks.Placement;
-import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.planner.Placement;
+import dev.cairn.replication.planner.Spread;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.LongSupplier;

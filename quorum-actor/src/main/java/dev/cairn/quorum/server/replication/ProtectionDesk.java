@@ -1,13 +1,13 @@
 package dev.cairn.quorum.server.replication;
 
 import dev.cairn.allocator.ExtentSet;
-import dev.cairn.chunks.Copy;
-import dev.cairn.chunks.Protection;
-import dev.cairn.chunks.Spread;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.planner.Protection;
+import dev.cairn.replication.planner.Spread;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;

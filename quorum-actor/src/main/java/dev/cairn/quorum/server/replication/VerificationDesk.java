@@ -1,14 +1,14 @@
 package dev.cairn.quorum.server.replication;
 
-import dev.cairn.chunks.Chunk;
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.Copy;
-import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.planner.Spread;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;

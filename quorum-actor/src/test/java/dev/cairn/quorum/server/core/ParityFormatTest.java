@@ -3,13 +3,13 @@ package dev.cairn.quorum.server.core;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.Formats;
-import dev.cairn.chunks.Code;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.quorum.server.replication.MapDesk;
 import dev.cairn.quorum.server.replication.MirrorDesk;
 import dev.cairn.quorum.server.replication.PlacedVolume;
+import dev.cairn.replication.map.Code;
 import org.junit.jupiter.api.Test;
 
 class ParityFormatTest {

@@ -5,12 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.block.Extent;
-import dev.cairn.chunks.ChunkMap;
-import dev.cairn.chunks.Code;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerReply;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Code;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 

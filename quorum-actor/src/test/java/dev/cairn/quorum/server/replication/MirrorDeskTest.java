@@ -6,8 +6,6 @@ import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
-import dev.cairn.chunks.ChunkAudit;
-import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.server.core.FormatDesk;
@@ -15,6 +13,8 @@ import dev.cairn.quorum.server.core.ServerCore;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.ChunkAudit;
+import dev.cairn.replication.map.ChunkMap;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 

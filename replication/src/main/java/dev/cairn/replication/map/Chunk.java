@@ -1,0 +1,72 @@
+package dev.cairn.replication.map;
+
+import dev.cairn.allocator.Stripes;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.ChunkCopies;
+import java.util.List;
+import java.util.stream.IntStream;
+
+/// Consecutive blocks of one address space, and their copies.
+///
+/// @param leaving those of the copies that are dropped when the others are complete
+public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> leaving) implements Stripes.Region {
+    public Chunk {
+        copies = List.copyOf(copies);
+        leaving = List.copyOf(leaving);
+    }
+
+    public static Chunk of(ChunkCopies message) {
+        return new Chunk(Copy.spaceOf(message.getSpace()), Extent.of(message.getBlocks()), Copy.of(message.getCopiesList()),
+                Copy.of(message.getLeavingList()));
+    }
+
+    /// The part from one block up to another one.
+    public Chunk part(long start, long end) {
+        return new Chunk(space, new Extent(start, end - start), copies, leaving);
+    }
+
+    public Chunk with(List<Copy> otherCopies, List<Copy> otherLeaving) {
+        return new Chunk(space, blocks, otherCopies, otherLeaving);
+    }
+
+    public List<Copy> staying() {
+        return leaving.isEmpty() ? copies : copies.stream().filter(copy -> !leaving.contains(copy)).toList();
+    }
+
+    public boolean hasFragments() {
+        return copies.stream().anyMatch(Copy::isFragment);
+    }
+
+    /// The most blocks that share a sector in one of the copies.
+    public int widestK() {
+        int k = 1;
+        for (var copy : copies) {
+            k = Math.max(k, copy.k());
+        }
+        return k;
+    }
+
+    /// Whether some copy belongs to another code than the one with this k.
+    public boolean hasOtherCodeThan(int k) {
+        return copies.stream().anyMatch(copy -> copy.k() != k);
+    }
+
+    public boolean isOn(int deviceNr) {
+        return copies.stream().anyMatch(copy -> copy.device() == deviceNr);
+    }
+
+    public long bytes() {
+        return blocks.count() * space.blockBytes();
+    }
+
+    public ChunkCopies toMessage() {
+        return ChunkCopies.newBuilder().setSpace(Copy.message(space)).setBlocks(blocks.toMessage()).addAllCopies(Copy.messages(copies))
+                .addAllLeaving(Copy.messages(leaving)).build();
+    }
+
+    @Override
+    public IntStream deviceNumbers() {
+        return copies.stream().mapToInt(Copy::device);
+    }
+}

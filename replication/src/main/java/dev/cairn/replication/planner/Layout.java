@@ -1,0 +1,136 @@
+package dev.cairn.replication.planner;
+
+import dev.cairn.replication.map.Code;
+import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.Losses;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.LongPredicate;
+import java.util.random.RandomGenerator;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.NullMarked;
+
+/// How the copies of one code lie on the present devices: each on another drive, and only so many on one machine.
+///
+/// @param now      what the usable devices allow
+/// @param wanted   what the devices would allow if none were lost
+/// @param required the copies without which a chunk is not given out. The default's third copy of metadata is made only where there is room
+/// @param doubles  both copies of metadata lie in the only usable domain
+@NullMarked
+public record Layout(Spread spread, Code code, Width now, Width wanted, int required, boolean doubles) {
+    /// @param perMachine the most copies on one machine
+    public record Width(int copies, int perMachine) {}
+
+    int k() {
+        return code.k();
+    }
+
+    int copies() {
+        return now.copies;
+    }
+
+    /// Whether no lost device keeps a chunk from its full protection.
+    public boolean isComplete() {
+        return now.equals(wanted);
+    }
+
+    /// The fewest lost drives that destroy a block which has all the wanted copies.
+    public int fatalDisks() {
+        return wanted.copies - k() + 1;
+    }
+
+    public int fatalMachines() {
+        return Math.ceilDiv(fatalDisks(), wanted.perMachine);
+    }
+
+    /// Whether the copies are as safe as the wanted ones would be, if the loss of so many drives destroyed those.
+    boolean protects(List<Copy> copies, int fatalDisks) {
+        return Losses.fatal(copies, copy -> spread.machine(copy.device())) >= Math.ceilDiv(fatalDisks, wanted.perMachine)
+                && (wanted.perMachine == 1 || Losses.fatal(copies, copy -> spread.drive(copy.device())) >= fatalDisks);
+    }
+
+    /// Whether the device may take a copy of a chunk that has copies on the others.
+    boolean admits(int deviceNr, List<Integer> others) {
+        for (int other : others) {
+            if (spread.drive(other).equals(spread.drive(deviceNr))) {
+                return doubles;
+            }
+        }
+        return doubles || neighbours(deviceNr, others) < now.perMachine;
+    }
+
+    /// How many of the others are in the device's machine.
+    int neighbours(int deviceNr, List<Integer> others) {
+        int count = 0;
+        for (int other : others) {
+            count += spread.machine(other).equals(spread.machine(deviceNr)) ? 1 : 0;
+        }
+        return count;
+    }
+
+    /// Those of the copies that a chunk can keep together. The earlier ones are preferred.
+    List<Copy> select(List<Copy> copies) {
+        var kept = new ArrayList<Copy>();
+        var devices = new ArrayList<Integer>();
+        for (var copy : copies) {
+            if (kept.size() < copies() && copy.k() == k() && copy.index() < code.width() && admits(copy.device(), devices)
+                    && !(copy.isFragment() && kept.stream().anyMatch(copy::hasSameBytesAs))) {
+                kept.add(copy);
+                devices.add(copy.device());
+            }
+        }
+        return kept;
+    }
+
+    /// An index that the copies lack. It is drawn by lot, so that each disk gets data and parity alike.
+    int freeIndex(List<Copy> copies, RandomGenerator random) {
+        if (!code.hasParity()) {
+            return 0;
+        }
+        int[] free = IntStream.range(0, code.width())
+                .filter(index -> copies.stream().noneMatch(copy -> copy.k() == k() && copy.index() == index)).toArray();
+        return free[random.nextInt(free.length)];
+    }
+
+    /// The longest copy of which all fit into the room, in the room's unit.
+    ///
+    /// @param room by machine, that of each drive
+    long longestCopy(List<long[]> room) {
+        return greatest(total(room) / Math.max(1, copies()), length -> usable(room, length) >= copies() * length);
+    }
+
+    /// The part of the room that copies of this length can fill.
+    long usable(List<long[]> room, long length) {
+        return usable(room, length, now.perMachine * length);
+    }
+
+    static long usable(List<long[]> room, long driveMax, long machineMax) {
+        long sum = 0;
+        for (long[] machine : room) {
+            long inMachine = 0;
+            for (long drive : machine) {
+                inMachine += Math.min(drive, driveMax);
+            }
+            sum += Math.min(inMachine, machineMax);
+        }
+        return sum;
+    }
+
+    static long total(List<long[]> room) {
+        return usable(room, Long.MAX_VALUE, Long.MAX_VALUE);
+    }
+
+    /// The greatest number up to `max` that fits, or 0. All numbers below one that fits have to fit.
+    static long greatest(long max, LongPredicate fits) {
+        long low = fits.test(max) ? max : 0;
+        for (long high = max; high - low > 1; ) {
+            long middle = (low + high) >>> 1;
+            if (fits.test(middle)) {
+                low = middle;
+            } else {
+                high = middle;
+            }
+        }
+        return low;
+    }
+}

@@ -1,0 +1,109 @@
+package dev.cairn.replication.planner;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.planner.Room.Domain;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
+import java.util.function.Predicate;
+import org.jspecify.annotations.NullMarked;
+
+/// Moves copies to domains whose room could otherwise not be used, because the others have none for the further copies.
+@NullMarked
+final class Rebalancing {
+    private final StepDraft draft;
+    private final Room room;
+    private final Layout layout;
+    /// The moves make room for all copies of new chunks that are so long together.
+    private final long shareUnits;
+
+    Rebalancing(StepDraft draft, long shareUnits) {
+        this.draft = draft;
+        this.shareUnits = shareUnits;
+        room = draft.room;
+        layout = draft.spread.layout(Role.DATA);
+    }
+
+    /// Aims at the largest volume that the devices allow.
+    static Rebalancing forGrowth(StepDraft draft) {
+        var layout = draft.spread.layout(Role.DATA);
+        long reachable = layout.longestCopy(draft.room.measure(domain -> domain.projectedUnits() + domain.dataUnits));
+        return new Rebalancing(draft, Math.max(0, reachable - placedUnits(draft)));
+    }
+
+    /// Parity may need every disk for every chunk. The disk with the most metadata then limits all others, so the metadata is evened out.
+    ///
+    /// @param metadataBytes the size of that space
+    static void evenOutMetadata(StepDraft draft, List<Piece> pieces, long metadataBytes, Predicate<Chunk> isRegular) {
+        var layout = draft.spread.layout(Role.DATA);
+        long shareUnits = draft.spread.dataCapacityBytes(metadataBytes) / layout.k() / Room.UNIT_BYTES - placedUnits(draft);
+        if (layout.code().hasParity() && draft.changed.isEmpty() && shareUnits > draft.chunkUnits / 4) {
+            new Rebalancing(draft, shareUnits).moveParts(pieces, isRegular.and(chunk -> chunk.space() == Role.METADATA));
+        }
+    }
+
+    private static long placedUnits(StepDraft draft) {
+        return Layout.total(draft.room.measure(domain -> domain.dataUnits)) / draft.spread.copies(Role.DATA);
+    }
+
+    private List<Domain> receivers() {
+        return room.domains().stream().filter(domain -> shareUnits > 0 && room.surplusUnits(layout, domain, shareUnits) > 0).toList();
+    }
+
+    /// A domain takes chunks in use until it is as full as the others, then free ones, which cost nothing, and then any.
+    void moveChunks(List<Piece> pieces, Predicate<Chunk> isRegular) {
+        var receivers = receivers().stream().filter(domain -> domain.fits(Math.ceilDiv(draft.chunkUnits, 16))).toList();
+        if (receivers.isEmpty() || draft.isFull()) {
+            return;
+        }
+        pieces.stream().filter(piece -> !piece.free).forEach(
+                piece -> piece.chunk.staying().forEach(copy -> room.domain(copy).usedUnits += Room.units(piece.chunk, copy.k())));
+        var movable = movable(pieces, isRegular.and(chunk -> chunk.space() == Role.DATA));
+        double fullness = (double) room.domains().stream().mapToLong(domain -> domain.usedUnits).sum()
+                / room.domains().stream().mapToLong(domain -> domain.sizeUnits).sum();
+        for (var to : receivers) {
+            movable.stream().filter(piece -> !piece.free && to.usedUnits < fullness * to.sizeUnits)
+                    .forEach(piece -> move(piece, to, Long.MAX_VALUE));
+            movable.stream().filter(piece -> piece.free).forEach(piece -> move(piece, to, Long.MAX_VALUE));
+            movable.forEach(piece -> move(piece, to, Long.MAX_VALUE));
+        }
+    }
+
+    /// For room that may be smaller than a chunk.
+    void moveParts(List<Piece> pieces, Predicate<Chunk> isRegular) {
+        var movable = movable(pieces, isRegular);
+        for (var to : receivers()) {
+            for (var piece : movable) {
+                long longest = to.devices.stream().mapToLong(device -> device.free().longestRun()).max().orElse(0);
+                move(piece, to, Math.clamp(longest, 1, Math.ceilDiv(shareUnits, 4)));
+            }
+        }
+    }
+
+    private List<Piece> movable(List<Piece> pieces, Predicate<Chunk> isRegular) {
+        var movable = new ArrayList<>(pieces);
+        movable.removeIf(piece -> !isRegular.test(piece.chunk));
+        Collections.shuffle(movable, draft.random);
+        return movable;
+    }
+
+    /// Moves one copy of the piece's first units, if neither domain passes its share of the room by that.
+    private void move(Piece piece, Domain to, long unitsMax) {
+        var chunk = piece.chunk;
+        long units = Math.min(unitsMax, Room.units(chunk, chunk.widestK()));
+        if (piece.changed || draft.isFull() || room.surplusUnits(layout, to, shareUnits) < units || !to.fits(units)) {
+            return;
+        }
+        chunk.copies().stream().sorted(Comparator.comparingLong(copy -> room.domain(copy).projectedUnits()))
+                .filter(copy -> chunk.space() == Role.DATA
+                        || !Spread.isForMetadata(draft.map.device(copy.device()), draft.map.devices(), draft.map.policy()))
+                .filter(copy -> draft.mayMove(chunk, copy, to.nr()) && room.gainsByMove(layout, room.domain(copy), to, units, shareUnits))
+                .findFirst().ifPresent(source -> {
+                    var _ = draft.shorten(piece, source.k(), units);
+                    draft.moveCopy(piece, source, room.deviceIn(to, units, List.of()));
+                    to.usedUnits += piece.free ? 0 : units;
+                });
+    }
+}

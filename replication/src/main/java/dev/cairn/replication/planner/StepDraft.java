@@ -1,0 +1,160 @@
+package dev.cairn.replication.planner;
+
+import dev.cairn.allocator.SpacePools;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.planner.Room.Domain;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.Random;
+import java.util.function.ToLongFunction;
+import java.util.stream.Stream;
+import org.jspecify.annotations.NullMarked;
+
+/// The pieces that one step of [Placement] has changed so far. Each change keeps the account of the [Room].
+@NullMarked
+final class StepDraft {
+    /// Bounds the size of an event.
+    private static final int CHUNKS_MAX = 4096;
+
+    final ChunkMap map;
+    final Spread spread;
+    final Room room;
+    final Random random;
+    final long chunkUnits;
+    final Addresses dataAddresses;
+    final List<Piece> changed = new ArrayList<>();
+
+    StepDraft(ChunkMap map, SpacePools pools, Spread spread) {
+        this.map = map;
+        this.spread = spread;
+        random = new Random(map.version());
+        room = new Room(map, spread, random);
+        chunkUnits = spread.chunkBytes() / Room.UNIT_BYTES;
+        dataAddresses = new Addresses(pools, Role.DATA);
+    }
+
+    boolean isFull() {
+        return changed.size() >= CHUNKS_MAX;
+    }
+
+    void set(Piece piece, List<Copy> copies, List<Copy> leaving) {
+        var after = piece.chunk.with(copies, leaving);
+        if (!after.equals(piece.chunk)) {
+            room.changed(piece.chunk, after);
+            piece.chunk = after;
+            touch(piece);
+        }
+    }
+
+    /// A free piece gives up its places.
+    void unplace(Piece piece) {
+        set(piece, List.of(), List.of());
+    }
+
+    private void touch(Piece piece) {
+        if (!piece.changed) {
+            piece.changed = true;
+            changed.add(piece);
+        }
+    }
+
+    Copy addCopy(Piece piece, Room.Device device, int k, int index) {
+        var copy = room.take(device, piece.chunk, k, index);
+        piece.added = Stream.concat(piece.added.stream(), Stream.of(copy)).toList();
+        set(piece, Stream.concat(piece.chunk.copies().stream(), Stream.of(copy)).toList(), piece.chunk.leaving());
+        return copy;
+    }
+
+    void addCopies(Piece piece, Layout layout, List<Room.Device> devices) {
+        devices.forEach(device -> addCopy(piece, device, layout.k(), layout.freeIndex(piece.chunk.copies(), random)));
+    }
+
+    /// The copies of a free piece go at once, and the others when those that stay are complete.
+    void retire(Piece piece, List<Copy> copies) {
+        if (piece.free) {
+            set(piece, piece.chunk.copies().stream().filter(copy -> !copies.contains(copy)).toList(), List.of());
+        } else {
+            set(piece, piece.chunk.copies(), copies);
+        }
+    }
+
+    void moveCopy(Piece piece, Copy source, Room.Device to) {
+        addCopy(piece, to, source.k(), source.index());
+        retire(piece, List.of(source));
+    }
+
+    /// Whether the other copies of the chunk let the source move to this device, and none of them awaits repair.
+    boolean mayMove(Chunk chunk, Copy source, int toNr) {
+        var others = chunk.copies().stream().filter(copy -> !copy.equals(source)).map(Copy::device).toList();
+        return spread.layout(chunk.space(), source.k()).admits(toNr, others)
+                && chunk.copies().stream().noneMatch(copy -> map.missesAny(copy, chunk.blocks()));
+    }
+
+    /// Cuts the piece so that a copy with this k takes at most so many units, and returns the rest if there is one.
+    Optional<Piece> shorten(Piece piece, int k, long unitsMax) {
+        var chunk = piece.chunk;
+        if (Room.units(chunk, k) <= unitsMax) {
+            return Optional.empty();
+        }
+        // No cut goes through a sector of a fragment.
+        int alignment = Math.max(k, chunk.widestK());
+        long cut = chunk.blocks().start() / alignment * alignment + Room.blocks(chunk.space(), unitsMax * k);
+        var rest = new Piece(chunk.part(cut, chunk.blocks().end()), piece.free);
+        rest.spare = piece.spare;
+        rest.reserved = piece.reserved;
+        rest.added = piece.added;
+        if (piece.changed) {
+            touch(rest);
+        }
+        piece.chunk = chunk.part(chunk.blocks().start(), cut);
+        return Optional.of(rest);
+    }
+
+    /// The devices for all copies of a chunk, and the length that each of them has room for.
+    record Places(List<Room.Device> devices, long units) {}
+
+    /// @param roomUnits see [Room#domainsFor]
+    Optional<Places> findPlaces(Layout layout, ToLongFunction<Domain> roomUnits, long unitsMin, long unitsMax) {
+        var domains = new ArrayList<>(room.domainsFor(layout, roomUnits, unitsMin, unitsMax));
+        domains.removeIf(domain -> !domain.fits(unitsMin));
+        if (layout.doubles() && domains.size() == 1) {
+            domains.add(domains.getFirst());
+        }
+        if (domains.size() < layout.required()) {
+            return Optional.empty();
+        }
+        var devices = new ArrayList<Room.Device>();
+        long units = unitsMax;
+        for (var domain : domains) {
+            var device = room.deviceIn(domain, units, devices.stream().map(Room.Device::nr).toList());
+            boolean twice = devices.stream().anyMatch(other -> other.nr() == device.nr());
+            units = Math.min(units, twice ? Room.unitsTwice(device) : device.free().longestRun());
+            devices.add(device);
+        }
+        return units > 0 ? Optional.of(new Places(devices, units)) : Optional.empty();
+    }
+
+    /// @return false when there is no room
+    boolean addChunk(Addresses addresses, ToLongFunction<Domain> roomUnits, long unitsMin) {
+        var space = addresses.space;
+        var layout = spread.layout(space);
+        var found = findPlaces(layout, roomUnits, unitsMin, chunkUnits);
+        found.ifPresent(places -> {
+            var blocks = addresses.take(Room.blocks(space, places.units * layout.k()), layout.k());
+            addCopies(new Piece(new Chunk(space, blocks, List.of(), List.of()), true), layout, places.devices);
+        });
+        return found.isPresent();
+    }
+
+    /// Makes new chunks of data from the remaining room.
+    void growData(ToLongFunction<Domain> roomUnits) {
+        boolean grows = true;
+        while (grows && !isFull()) {
+            grows = addChunk(dataAddresses, roomUnits, Math.ceilDiv(chunkUnits, 16));
+        }
+    }
+}
