@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.SplittableRandom;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class DeviceQueueTest {
@@ -183,9 +184,10 @@ class DeviceQueueTest {
         assertThat(new Call(1, write(1), 0).submit().failure).hasMessageContaining("calls wait for it already");
     }
 
+    @Tag("simulation")
     @Test
     void in_any_history_each_call_is_answered_and_none_of_a_fenced_mount_outlasts_its_fence() {
-        for (int seed = 0; seed < 300; seed++) {
+        for (int seed : TestSeeds.chosenOr(0, 299).toArray()) {
             var random = new SplittableRandom(seed);
             queue = new DeviceQueue("disk", 4096, BYTES_MAX, false);
             var calls = new ArrayList<Call>();

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -20,11 +21,12 @@ class DiscardQueueTest {
     private static final List<String> CALLERS = List.of("a", "b", "c");
 
     static IntStream seeds() {
-        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 300 : 40);
+        return TestSeeds.chosenOr(1, Boolean.getBoolean("cairn.long") ? 300 : 40);
     }
 
     /// A model of single blocks: what is discarded was asked for by the batch's caller and not forgone; nothing asked for is
     /// forgotten. A request's number says whose it is.
+    @Tag("simulation")
     @ParameterizedTest
     @MethodSource("seeds")
     void no_forgone_block_is_discarded_and_no_request_forgotten(int seed) {

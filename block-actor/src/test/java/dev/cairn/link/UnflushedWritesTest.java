@@ -3,9 +3,11 @@ package dev.cairn.link;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.DeviceOperation.Verify;
+import dev.cairn.block.TestSeeds;
 import java.lang.foreign.MemorySegment;
 import java.util.Arrays;
 import java.util.SplittableRandom;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class UnflushedWritesTest {
@@ -50,9 +52,10 @@ class UnflushedWritesTest {
     }
 
     /// Files get whole blocks, and appends into the zeros of their last block.
+    @Tag("simulation")
     @Test
     void verification_passes_when_all_bytes_survived_and_fails_when_any_byte_did_not() {
-        for (int seed = 0; seed < 100; seed++) {
+        for (int seed : TestSeeds.chosenOr(0, 99).toArray()) {
             var random = new SplittableRandom(seed);
             writes = new UnflushedWrites();
             device = new byte[BLOCKS * BLOCK];

@@ -3,6 +3,7 @@ package dev.cairn.filesystem;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.cairn.block.TestSeeds;
 import dev.cairn.filesystem.feed.Changes;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.names.Orphans;
@@ -25,6 +26,7 @@ import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -117,9 +119,10 @@ class ChangesTest {
     }
 
     static IntStream seeds() {
-        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 200 : 40);
+        return TestSeeds.chosenOr(1, Boolean.getBoolean("cairn.long") ? 200 : 40);
     }
 
+    @Tag("simulation")
     @ParameterizedTest
     @MethodSource("seeds")
     void a_copy_kept_by_the_feed_is_the_volume(int seed) {

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import dev.cairn.block.Formats;
+import dev.cairn.block.TestSeeds;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.filesystem.names.Namespace;
@@ -30,6 +31,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -69,9 +71,10 @@ class DifferentialTest {
     private final Map<List<Long>, byte[]> archive = new HashMap<>();
 
     static IntStream seeds() {
-        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 60 : 15);
+        return TestSeeds.chosenOr(1, Boolean.getBoolean("cairn.long") ? 60 : 15);
     }
 
+    @Tag("simulation")
     @ParameterizedTest
     @MethodSource("seeds")
     void a_volume_is_what_a_model_of_maps_and_arrays_is(int seed) {

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.block.TestSeeds;
 import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.names.Orphans;
@@ -19,6 +20,7 @@ import java.util.List;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// What tagged xattrs bring about is there exactly as long as they are.
@@ -39,9 +41,10 @@ class TagsTest {
         assertEquals(new Total(Kind.XATTR, 16, 8, 9), Tags.of(bytes("cairn.hide.totl.any.thing.0x10.010.9")).total());
     }
 
+    @Tag("simulation")
     @Test
     void indexes_and_totals_follow_every_change() {
-        for (int seed = 1; seed <= 40; seed++) play(new SplittableRandom(seed), seed);
+        for (int seed : TestSeeds.chosenOr(1, 40).toArray()) play(new SplittableRandom(seed), seed);
     }
 
     private void play(SplittableRandom random, int seed) {

@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.SplittableRandom;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 final class CachedNamesTest {
@@ -32,6 +33,7 @@ final class CachedNamesTest {
     private int hits;
     private int notices;
 
+    @Tag("simulation")
     @Test
     void a_path_walk_never_uses_a_name_that_has_changed() {
         var random = new SplittableRandom(Long.getLong("cairn.seed", 1));

@@ -2,6 +2,7 @@ package dev.cairn.it.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.TestSeeds;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.filesystem.names.DeletedFiles;
@@ -12,6 +13,7 @@ import dev.cairn.transaction.CommittedItems;
 import java.time.Duration;
 import java.util.TreeMap;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Thousands of histories of a cluster; each call's answer is the one that some order of all calls gives, whatever fails.
@@ -19,10 +21,11 @@ import org.junit.jupiter.api.Test;
 class ClusterTest {
     private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 500_000 : 60);
 
+    @Tag("simulation")
     @Test
     void every_answer_is_explained_by_one_order_of_all_calls() {
         var asked = Long.getLong("cairn.seed");
-        if (asked != null) play(asked, true);
+        if (asked != null) play(asked, !TestSeeds.isSearch());
         else assertThat(LongStream.rangeClosed(1, HISTORIES).parallel().filter(seed -> play(seed, false)).count())
                 .as("histories with a repair").isPositive();
     }

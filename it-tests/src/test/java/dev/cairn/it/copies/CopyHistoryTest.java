@@ -14,6 +14,7 @@ class CopyHistoryTest {
 
     private final Seeds seeds = new Seeds(History::new);
 
+    @Tag("simulation")
     @Test
     void copies_hold_what_was_committed_and_are_repaired_whatever_fails() {
         Long seed = Long.getLong("cairn.seed");

@@ -103,7 +103,7 @@ final class History extends World {
 
     /// Where a rule of replicas is omitted, a verification would hide a drop that comes too early.
     boolean verifies() {
-        return omits(Omission.NONE)
+        return omits(Omission.NONE) || (omission == Omission.DROP_WHEN_VERIFIED && !omits(omission))
                 || (playsParity() && !omits(Omission.PARITY_REBUILD_IS_VERIFIED) && !omits(Omission.PARITY_CONVERSION_IS_VERIFIED));
     }
 

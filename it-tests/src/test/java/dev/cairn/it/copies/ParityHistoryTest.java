@@ -24,11 +24,13 @@ class ParityHistoryTest {
         assertThat(seeds.assertSound(1, last)).as("what the histories have met").containsKeys(met);
     }
 
+    @Tag("simulation")
     @Test
     void fragments_hold_what_was_committed_and_are_repaired_whatever_fails() {
         assertSound(scripted, 8, "jobs", "commits with reports", "refused appends", "claims of survival", "reads round a slow disk");
     }
 
+    @Tag("simulation")
     @Tag("slow")
     @Test
     void files_and_snapshots_survive_conversions_and_what_their_code_bears() {
@@ -52,6 +54,6 @@ class ParityHistoryTest {
     @Tag("slow")
     @Test
     void a_file_system_that_appends_in_place_is_noticed() {
-        clusters.assertMissed(Omission.PARITY_BLOCK_NEVER_CHANGES, 8);
+        clusters.assertMissed(Omission.PARITY_BLOCK_NEVER_CHANGES, SEARCH_MAX);
     }
 }

@@ -2,6 +2,7 @@ package dev.cairn.it.copies;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.TestSeeds;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -49,7 +50,7 @@ record Seeds(Maker maker) {
         var failures = new ConcurrentSkipListMap<Long, Throwable>();
         var counts = new ConcurrentSkipListMap<String, Long>();
         play(first, last, () -> failures.size() >= FAILURES_MAX, seed -> {
-            var history = maker.make(seed, Omission.NONE, first == last ? System.out::println : null);
+            var history = maker.make(seed, Omission.NONE, first == last && !TestSeeds.isSearch() ? System.out::println : null);
             try {
                 history.play();
             } catch (RuntimeException | Error e) {
@@ -76,6 +77,8 @@ record Seeds(Maker maker) {
         assertThat(logs.get(1L)).hasSizeGreaterThan(100).isEqualTo(logs.get(2L));
     }
 
+    /// Finds the first history that notices the omission, and plays the same history against the product. So the product cannot lose the
+    /// rule unnoticed, however the generator changes.
     void assertMissed(Omission omission, long lastSeed) {
         var harmed = new ConcurrentSkipListMap<Long, Violation>();
         play(1, lastSeed, () -> !harmed.isEmpty(), seed -> {
@@ -90,5 +93,6 @@ record Seeds(Maker maker) {
         });
         assertThat(harmed).as("histories that notice it").isNotEmpty();
         System.out.println(omission + ": seed " + harmed.firstKey() + ": " + harmed.firstEntry().getValue().getMessage());
+        new Seeds((seed, _, log) -> maker.make(seed, omission, log).withAllRules()).assertSound(harmed.firstKey(), harmed.firstKey());
     }
 }

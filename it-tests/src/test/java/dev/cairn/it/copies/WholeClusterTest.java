@@ -2,6 +2,7 @@ package dev.cairn.it.copies;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -13,6 +14,7 @@ class WholeClusterTest {
 
     private final Seeds seeds = new Seeds(ClusterHistory::new);
 
+    @Tag("simulation")
     @Test
     void fsynced_data_is_lost_only_where_a_command_has_said_so() {
         Long seed = Long.getLong("cairn.seed");
@@ -61,10 +63,9 @@ class WholeClusterTest {
         seeds.assertRepeatable(2);
     }
 
-    /// The search has only the seeds of the first test, so that test fails when the product loses one of these rules.
     @ParameterizedTest
     @EnumSource(names = "CLUSTER_.*", mode = EnumSource.Mode.MATCH_ALL)
     void a_rule_that_is_taken_out_is_missed(Omission omission) {
-        seeds.assertMissed(omission, HISTORIES);
+        seeds.assertMissed(omission, 300);
     }
 }

@@ -40,6 +40,7 @@ abstract class World {
     long harmedAtNanos;
     private final Map<ByteString, Disk> disksByUuid = new HashMap<>();
     private final Consumer<String> log;
+    private boolean hasAllRules;
 
     /// @param log null: nothing is told
     World(long seed, Omission omission, int latencySpreadMillis, Consumer<String> log) {
@@ -93,8 +94,14 @@ abstract class World {
         return true;
     }
 
+    /// Puts the omitted rule back. The omission still chooses the faults.
+    World withAllRules() {
+        hasAllRules = true;
+        return this;
+    }
+
     boolean omits(Omission rule) {
-        return omission == rule;
+        return omission == rule && !hasAllRules;
     }
 
     void say(Supplier<String> what) {

@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.time.LocalTime;
 import java.time.ZoneId;
 import java.util.List;
+import java.util.function.Consumer;
 import org.awaitility.Awaitility;
 import org.junit.platform.commons.support.HierarchyTraversalMode;
 import org.junit.platform.commons.support.ReflectionSupport;
@@ -24,11 +25,11 @@ import org.junit.platform.launcher.core.LauncherFactory;
 
 /// The JVM of one [Job]. Its output is the job's log, and it ends with 0 when all tests have had their turn, whatever their outcomes.
 final class Fork implements TestExecutionListener {
-    private final PrintStream outcomes;
+    private final Consumer<Outcome> outcomes;
     /// Tests may replace `System.out`.
     private final PrintStream log = System.out;
 
-    private Fork(PrintStream outcomes) {
+    Fork(Consumer<Outcome> outcomes) {
         this.outcomes = outcomes;
     }
 
@@ -41,25 +42,32 @@ final class Fork implements TestExecutionListener {
             request.filters(TagFilter.excludeTags(Plan.SLOW));
         }
         for (String selector : List.of(arguments).subList(2, arguments.length)) {
-            select(request, selector.split("#"));
+            select(request, selector);
         }
         try (var outcomes = new PrintStream(arguments[0], StandardCharsets.UTF_8)) {
-            LauncherFactory.create().execute(request.build(), new Fork(outcomes));
+            LauncherFactory.create().execute(request.build(), new Fork(outcome -> outcomes.println(outcome.line())));
         }
         // Tests leave threads behind.
         System.exit(0);
     }
 
-    private static void select(LauncherDiscoveryRequestBuilder request, String[] classAndMethod) throws ClassNotFoundException {
-        Class<?> type = Class.forName(classAndMethod[0], false, Fork.class.getClassLoader());
-        if (classAndMethod.length == 1) {
+    private static void select(LauncherDiscoveryRequestBuilder request, String selector) throws ClassNotFoundException {
+        Class<?> type = type(selector);
+        if (selector.contains("#")) {
+            methods(selector).forEach(method -> request.selectors(DiscoverySelectors.selectMethod(type, method)));
+        } else {
             request.selectors(DiscoverySelectors.selectClass(type));
-            return;
         }
-        for (Method method : ReflectionSupport.findMethods(type, found -> Plan.matchesPattern(classAndMethod[1], found.getName()),
-                HierarchyTraversalMode.TOP_DOWN)) {
-            request.selectors(DiscoverySelectors.selectMethod(type, method));
-        }
+    }
+
+    private static Class<?> type(String selector) throws ClassNotFoundException {
+        return Class.forName(selector.replaceFirst("#.*", ""), false, Fork.class.getClassLoader());
+    }
+
+    static List<Method> methods(String selector) throws ClassNotFoundException {
+        String pattern = selector.contains("#") ? selector.substring(selector.indexOf('#') + 1) : "*";
+        return ReflectionSupport.findMethods(type(selector), found -> Plan.matchesPattern(pattern, found.getName()),
+                HierarchyTraversalMode.TOP_DOWN);
     }
 
     @Override
@@ -99,8 +107,7 @@ final class Fork implements TestExecutionListener {
     }
 
     private void record(Result result, TestIdentifier test, String message) {
-        outcomes.println(new Outcome(result, name(test), message).line());
-        outcomes.flush();
+        outcomes.accept(new Outcome(result, name(test), message));
     }
 
     private static String name(TestIdentifier test) {

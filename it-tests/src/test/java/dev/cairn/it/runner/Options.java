@@ -1,23 +1,32 @@
 package dev.cairn.it.runner;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
 /// The command line of `./test`.
 ///
 /// @param names      modules, classes or `CLASS#METHOD`, where `*` stands for anything; empty: no such selection
+/// @param search     how long to play new seeds of the simulations; zero: the tests run as usual
 /// @param properties `-D` arguments for the tests
-record Options(boolean all, List<String> names, int rounds, boolean skipTests, List<String> properties) {
+record Options(boolean all, List<String> names, int rounds, boolean skipTests, Duration search, List<String> properties) {
     static Options parse(String... words) {
         boolean all = false;
         boolean skipTests = false;
         int rounds = 1;
+        Duration search = Duration.ZERO;
         List<String> names = new ArrayList<>();
         List<String> properties = new ArrayList<>();
         for (int i = 0; i < words.length; i++) {
             String word = words[i];
             if (word.equals("all")) {
                 all = true;
+            } else if (word.equals("search")) {
+                boolean hasMinutes = i + 1 < words.length && words[i + 1].matches("[0-9]{1,5}(\\.[0-9]+)?");
+                search = hasMinutes ? Duration.ofSeconds(Math.round(60 * Double.parseDouble(words[++i]))) : Duration.ofMinutes(5);
+                if (search.isZero()) {
+                    throw new IllegalArgumentException("search needs more than 0 minutes, as in ./test search 3");
+                }
             } else if (word.equals("--repeat")) {
                 if (++i == words.length || !words[i].matches("[1-9][0-9]{0,5}")) {
                     throw new IllegalArgumentException("--repeat needs a number of rounds, as in --repeat 20");
@@ -35,11 +44,15 @@ record Options(boolean all, List<String> names, int rounds, boolean skipTests, L
                 names.add(word);
             }
         }
-        return new Options(all, names, rounds, skipTests, properties);
+        return new Options(all, names, rounds, skipTests, search, properties);
+    }
+
+    boolean searches() {
+        return search.isPositive();
     }
 
     boolean includesSlow() {
-        return all || !names.isEmpty();
+        return all || searches() || !names.isEmpty();
     }
 
     boolean sets(String property) {

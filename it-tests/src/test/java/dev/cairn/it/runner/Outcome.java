@@ -3,7 +3,7 @@ package dev.cairn.it.runner;
 /// How one test ended. A [Fork] writes it as one line.
 ///
 /// @param test    `CLASS#METHOD`, or `CLASS` when the class as a whole failed or was skipped
-/// @param message why the test failed or was skipped
+/// @param message why the test failed or was skipped, or how much a search has played
 record Outcome(Result result, String test, String message) {
     enum Result { PASSED, FAILED, SKIPPED }
 

@@ -46,6 +46,10 @@ final class Plan {
                 throw new IllegalArgumentException("no module or test class is called " + name);
             }
         }
+        if (options.searches()) {
+            List<String> selectors = classes.stream().flatMap(type -> selectors(type, options).stream()).toList();
+            return List.of(new Job(WHOLE_SYSTEM, "search", selectors, List.of(), Kind.DETERMINISTIC));
+        }
         Map<String, Job> jobs = new LinkedHashMap<>();
         for (TestClass type : classes) {
             List<String> selectors = selectors(type, options);
@@ -79,7 +83,7 @@ final class Plan {
 
     private static List<String> selectors(TestClass type, Options options) {
         if (options.names().isEmpty()) {
-            return isTest(type) && (options.all() || !type.tags().contains(SLOW)) ? List.of(type.name()) : List.of();
+            return isTest(type) && (options.includesSlow() || !type.tags().contains(SLOW)) ? List.of(type.name()) : List.of();
         }
         return options.names().stream().filter(name -> matches(type, name))
                 .map(name -> type.name() + (name.contains("#") ? name.substring(name.indexOf('#')) : "")).toList();

@@ -35,6 +35,8 @@ final class Report {
             if (outcome.result() == Result.FAILED) {
                 failures.add("FAILED %s%n%s%n  again: %s%n  log:   %s".formatted(outcome.test(), excerpt(outcome.message()),
                         command(outcome, properties), log));
+            } else if (outcome.result() == Result.PASSED && !outcome.message().isEmpty()) {
+                out.printf("  %-28s %s%n", outcome.message(), outcome.test());
             }
         }
     }

@@ -35,6 +35,14 @@ class RunnerTest {
     }
 
     @Test
+    void a_search_takes_minutes_and_names_and_looks_into_slow_classes_too() {
+        assertThat(Options.parse("search", "0.5").search()).hasSeconds(30);
+        assertThat(Options.parse("search", "node").search()).hasMinutes(5);
+        assertThat(selected("search", "3")).contains("a.PureTest", "a.RealTest").doesNotHaveDuplicates();
+        assertThat(selected("search", "3", "Re*#who*")).containsExactly("a.RealTest#who*");
+    }
+
+    @Test
     void a_failure_comes_with_its_message_its_log_and_the_command_that_repeats_it() {
         var printed = new ByteArrayOutputStream();
         var report = new Report(new PrintStream(printed, true, StandardCharsets.UTF_8));

@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
 import java.util.Set;
+import java.util.SplittableRandom;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
@@ -98,7 +99,10 @@ final class Suite {
     private void play(List<Job> jobs, int round) throws IOException, InterruptedException, ExecutionException {
         Path logs = Files.createDirectories(options.rounds() == 1 ? LOGS : LOGS.resolve("round-" + round));
         List<String> properties = new ArrayList<>(options.properties());
-        if (round > 1 && !options.sets("cairn.seed")) {
+        if (options.searches() && !options.sets("cairn.seed")) {
+            properties.add("-Dcairn.seed=" + new SplittableRandom().nextInt(Integer.MAX_VALUE));
+            System.out.println("searching with " + properties.getLast());
+        } else if (round > 1 && !options.sets("cairn.seed")) {
             properties.add("-Dcairn.seed=" + round);
         }
         if (options.rounds() > 1) {
@@ -107,7 +111,7 @@ final class Suite {
         var lanes = new ThreadPoolExecutor(1, JOBS_AT_ONCE, 0, TimeUnit.SECONDS, new LinkedBlockingQueue<>());
         try (lanes) {
             List<Future<Void>> started = new ArrayList<>();
-            if (round == 1 && options.names().isEmpty()) {
+            if (round == 1 && options.names().isEmpty() && !options.searches()) {
                 started.add(lanes.submit(() -> lint(logs.resolve("lint.log"))));
             }
             ofKind(jobs, Kind.DETERMINISTIC).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
@@ -176,21 +180,31 @@ final class Suite {
         String trouble = execute(process, log);
         List<Outcome> outcomes = new ArrayList<>(Files.readAllLines(results).stream().map(Outcome::parse).toList());
         if (trouble != null || (outcomes.isEmpty() && !options.names().isEmpty())) {
-            String selectors = String.join(" ", job.selectors()).replaceAll("[a-z]+\\.", "");
-            String why = trouble != null ? "the JVM of the tests " + trouble : "no test has this name";
+            String selectors = options.searches() ? "search " + String.join(" ", options.names())
+                    : String.join(" ", job.selectors()).replaceAll("[a-z]+\\.", "");
+            String why = trouble != null ? "the JVM of the tests " + trouble
+                    : "no %s has this name".formatted(options.searches() ? "simulation" : "test");
             outcomes.add(new Outcome(Result.FAILED, selectors, why));
         }
         report.ended(job.name(), outcomes, properties, log, Duration.between(began, Instant.now()));
         return null;
     }
 
-    private List<String> command(Job job, List<String> properties, Path results) throws IOException {
+    private String classPath(Job job) throws IOException {
+        if (options.searches()) {
+            // The simulations of all modules share one JVM.
+            return Pattern.compile(":").splitAsStream(System.getProperty("java.class.path"))
+                    .map(entry -> Path.of(entry).toAbsolutePath().toString()).collect(Collectors.joining(":"));
+        }
         Path target = Path.of(job.module(), "target").toAbsolutePath();
-        String classPath = String.join(":", target.resolve("test-classes").toString(), target.resolve("classes").toString(),
+        return String.join(":", target.resolve("test-classes").toString(), target.resolve("classes").toString(),
                 Files.readString(target.resolve("test.classpath")).strip(), OWN_CLASSES.toString());
+    }
+
+    private List<String> command(Job job, List<String> properties, Path results) throws IOException {
         List<String> command = new ArrayList<>(List.of(Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-ea", "-Xmx3g", "--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow",
-                "--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED", "-cp", classPath,
+                "--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED", "-cp", classPath(job),
                 // A test that hangs fails, and shows where its threads are.
                 "-Djunit.jupiter.execution.timeout.default=" + testLimit.toMinutes() + "m",
                 "-Djunit.jupiter.extensions.autodetection.enabled=true",
@@ -198,12 +212,18 @@ final class Suite {
         if (hasMountNamespaces && job.kind() != Kind.DETERMINISTIC) {
             command.addAll(0, OWN_MOUNTS);
         }
-        if (!options.sets("cairn.long")) {
+        if (!options.sets("cairn.long") && options.search().toMinutes() < 3) {
             // These JVMs live for seconds: the optimising compiler would cost more time than it saves.
             command.addAll(List.of("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"));
         }
         command.addAll(properties);
-        command.addAll(List.of(Fork.class.getName(), results.toString(), Boolean.toString(options.includesSlow())));
+        if (options.searches()) {
+            // With one carrier thread, a history's fibers hand over without waking a thread.
+            command.addAll(List.of("-Djdk.virtualThreadScheduler.parallelism=1", "-XX:+UseSerialGC", Search.class.getName(),
+                    results.toString(), options.search().toString()));
+        } else {
+            command.addAll(List.of(Fork.class.getName(), results.toString(), Boolean.toString(options.includesSlow())));
+        }
         command.addAll(job.selectors());
         return command;
     }
@@ -211,7 +231,7 @@ final class Suite {
     /// @return null when the process has ended with 0, otherwise what became of it
     private String execute(ProcessBuilder builder, Path log) throws IOException, InterruptedException {
         Process process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).redirectInput(new File("/dev/null")).start();
-        Duration limit = testLimit.multipliedBy(2);
+        Duration limit = testLimit.multipliedBy(2).plus(options.search());
         if (process.waitFor(limit)) {
             return process.exitValue() == 0 ? null : "ended with " + process.exitValue();
         }

@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeSet;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// The two cores that together permit the server to drop a replica.
@@ -92,9 +93,11 @@ class VerificationRulesTest {
         return (order.getSkips() ? swept : swept.addSuspects(ScrubSuspect.newBuilder().setIno(from.getIno()))).build();
     }
 
+    @Tag("simulation")
     @Test
     void aDeviceIsVerifiedOnlyWhenEverySuspectIsSettledWhateverFails() {
-        for (long seed = 1; seed <= 500; seed++) {
+        long first = Long.getLong("cairn.seed", 1);
+        for (long seed = first; seed < first + 500; seed++) {
             var trial = new Trial(seed);
             while (!trial.step()) {
                 assertThat(trial.seconds).as("seed %d ends", seed).isLessThan(2000);

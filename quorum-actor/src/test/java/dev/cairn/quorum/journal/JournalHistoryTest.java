@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.quorum.journal.SimulatedGroup.Fault;
 import java.util.EnumSet;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Plays histories of [SimulatedGroup]. `-Dcairn.long` plays more, `-Dcairn.seed=N` begins with another one.
@@ -22,6 +23,7 @@ class JournalHistoryTest {
         return Optional.empty();
     }
 
+    @Tag("simulation")
     @Test
     void no_history_loses_an_entry_or_leaves_a_slot_out() {
         assertThat(firstViolation(Long.getLong("cairn.seed", 1), Fault.NONE)).isEmpty();

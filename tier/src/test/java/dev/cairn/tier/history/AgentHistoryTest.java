@@ -4,11 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
+import dev.cairn.block.TestSeeds;
+import dev.cairn.tier.history.History.Rule;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -21,13 +22,12 @@ import org.slf4j.LoggerFactory;
 @Tag("slow")
 class AgentHistoryTest {
     private static final Logger ROOT = (Logger) LoggerFactory.getLogger(Logger.ROOT_LOGGER_NAME);
-    private static final Long SEED = Long.getLong("cairn.seed");
-    private static final long SEEDS = Long.getLong("cairn.seeds", System.getProperty("cairn.long") == null ? 15 : 1000);
+    private static final int SEEDS = Integer.getInteger("cairn.seeds", System.getProperty("cairn.long") == null ? 15 : 1000);
     private final Level level = ROOT.getLevel();
 
     @BeforeEach
     void silence() {
-        ROOT.setLevel(SEED == null ? Level.OFF : Level.INFO);
+        ROOT.setLevel(TestSeeds.isChosen() && !TestSeeds.isSearch() ? Level.INFO : Level.OFF);
     }
 
     @AfterEach
@@ -36,10 +36,10 @@ class AgentHistoryTest {
     }
 
     /// Empty if the history is as the model wants it. Virtual threads hand the turn over fastest among themselves.
-    private static Optional<String> failure(long seed, History.Rule takenOut) {
+    private static Optional<String> failure(long seed, Rule aimedAt, Rule takenOut) {
         return CompletableFuture.supplyAsync(() -> {
             try {
-                new History(seed, takenOut).play();
+                new History(seed, aimedAt, takenOut).play();
                 return Optional.<String>empty();
             } catch (AssertionError e) {
                 ROOT.info("seed {}", seed, e);
@@ -50,18 +50,25 @@ class AgentHistoryTest {
         }, Thread::startVirtualThread).join();
     }
 
+    @Tag("simulation")
     @Test
     void no_last_copy_is_lost_and_all_work_gets_done() {
-        var seeds = SEED != null ? LongStream.of(SEED) : LongStream.rangeClosed(1, SEEDS);
-        assertThat(seeds.boxed().flatMap(seed -> failure(seed, History.Rule.NONE).stream()).limit(12)).isEmpty();
+        var seeds = TestSeeds.chosenOr(1, SEEDS);
+        assertThat(seeds.boxed().flatMap(seed -> failure(seed, Rule.NONE, Rule.NONE).stream()).limit(12)).isEmpty();
     }
 
     @ParameterizedTest
     @EnumSource(mode = EnumSource.Mode.EXCLUDE, names = "NONE")
-    void the_histories_notice_a_rule_that_is_taken_out(History.Rule rule) {
-        var first = LongStream.range(rule.likelySeed, rule.likelySeed + 200).boxed().flatMap(seed -> failure(seed, rule).stream())
-                .findFirst();
-        System.out.println(rule + ": " + first);
-        assertThat(first.orElseThrow()).contains(rule.symptom);
+    void the_histories_notice_a_rule_that_is_taken_out(Rule rule) {
+        for (long seed = rule.likelySeed; seed < rule.likelySeed + 200; seed++) {
+            var harm = failure(seed, rule, rule);
+            if (harm.isPresent()) {
+                System.out.println(rule + ": " + harm);
+                assertThat(harm.orElseThrow()).contains(rule.symptom);
+                assertThat(failure(seed, rule, Rule.NONE)).as("the same history with the rule").isEmpty();
+                return;
+            }
+        }
+        throw new AssertionError("no history notices the lack of " + rule);
     }
 }

@@ -4,7 +4,9 @@ import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
+import dev.cairn.block.TestSeeds;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -14,11 +16,10 @@ import org.slf4j.LoggerFactory;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class BusyProgramsTest {
     private static final Logger ROOT = (Logger) LoggerFactory.getLogger(Logger.ROOT_LOGGER_NAME);
-    private static final Long SEED = Long.getLong("cairn.seed");
 
     LongStream seeds() {
-        long count = Long.getLong("cairn.seeds", System.getProperty("cairn.long") == null ? 0 : 60);
-        return SEED != null ? LongStream.of(SEED) : count == 0 ? usualSeeds() : LongStream.rangeClosed(1, count);
+        int count = Integer.getInteger("cairn.seeds", System.getProperty("cairn.long") == null ? 0 : 60);
+        return count == 0 && !TestSeeds.isChosen() ? usualSeeds() : TestSeeds.chosenOr(1, count).asLongStream();
     }
 
     LongStream usualSeeds() {
@@ -29,11 +30,12 @@ class BusyProgramsTest {
         return 35;
     }
 
+    @Tag("simulation")
     @ParameterizedTest
     @MethodSource("seeds")
     void due_changes_are_copied_or_health_says_otherwise(long seed) {
         var level = ROOT.getLevel();
-        ROOT.setLevel(SEED == null ? Level.OFF : Level.INFO);
+        ROOT.setLevel(TestSeeds.isChosen() && !TestSeeds.isSearch() ? Level.INFO : Level.OFF);
         try {
             System.out.println("seed " + seed + ": " + assertDoesNotThrow(() -> new Year(seed).play(days()), "seed " + seed));
         } finally {

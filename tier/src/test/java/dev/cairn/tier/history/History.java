@@ -121,6 +121,7 @@ final class History implements ModelVolume.Judge {
     }
 
     private final SplittableRandom random;
+    private final Rule aimedAt;
     private final Rule takenOut;
     private final Turns turns = new Turns();
     private long millis = 1_800_000_000_000L;
@@ -143,12 +144,14 @@ final class History implements ModelVolume.Judge {
     private long standingUntilTurn;
     private String standingReference = "";
 
-    History(long seed, Rule takenOut) {
+    /// @param aimedAt the rule for which the policy and the events are chosen, whether it is taken out or not
+    History(long seed, Rule aimedAt, Rule takenOut) {
+        this.aimedAt = aimedAt;
         random = new SplittableRandom(seed);
         this.takenOut = takenOut;
-        meetsSweeps = seed >= 900;
-        losesBatches = seed >= 500 && !meetsSweeps;
-        kept = takenOut == Rule.HISTORY_NEEDS ? "history.keep = 1 second" : takenOut != Rule.NONE || seed % 3 == 0 ? ""
+        meetsSweeps = seed % 1400 >= 900;
+        losesBatches = seed % 1400 >= 500 && !meetsSweeps;
+        kept = aimedAt == Rule.HISTORY_NEEDS ? "history.keep = 1 second" : aimedAt != Rule.NONE || seed % 3 == 0 ? ""
                 : "history { keep = %s, lock = %s }".formatted(seed % 2 == 0 ? "15 minutes" : "3 days",
                         seed % 3 == 1 ? "none" : "compliance");
         for (var tier : List.of(new Tier("cold", 255), new Tier("warm", 254)).subList(0, 1 + random.nextInt(2))) {
@@ -175,7 +178,7 @@ final class History implements ModelVolume.Judge {
                 agents.add(new Agent(volume.tiers().get(i % stores.size())));
             }
             for (int i = 0; i < STEPS; i++) {
-                if (i % 500 == 499 && takenOut == Rule.NONE) {
+                if (i % 500 == 499 && aimedAt == Rule.NONE) {
                     restoreKeptStates(i == STEPS - 1);
                 }
                 int dice = random.nextInt(100);
@@ -191,7 +194,7 @@ final class History implements ModelVolume.Judge {
                 }
             }
             // A missing rule shows while the faults last.
-            if (takenOut == Rule.NONE) {
+            if (aimedAt == Rule.NONE) {
                 settle();
             }
         } finally {

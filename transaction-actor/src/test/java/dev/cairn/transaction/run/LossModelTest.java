@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.Extent;
 import dev.cairn.block.MetadataBlock.Kind;
+import dev.cairn.block.TestSeeds;
 import dev.cairn.proto.MergeJob;
 import dev.cairn.proto.RunRef;
 import dev.cairn.transaction.CommittedItems;
@@ -20,6 +21,7 @@ import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -163,30 +165,35 @@ class LossModelTest {
         return keys;
     }
 
+    @Tag("simulation")
     @Test
     void damaged_filters_indexes_and_summaries_lose_nothing() throws Exception {
-        for (int seed = 0; seed < HISTORIES; seed++) {
+        for (int seed : TestSeeds.chosenOr(0, HISTORIES - 1).toArray()) {
             play(seed, Set.of(Kind.BLOOM, Kind.INDEX, Kind.SUMMARY), true);
             assertThat(volume.set.lostItems()).isZero();
         }
     }
 
+    @Tag("simulation")
     @Test
     void a_damaged_block_of_items_costs_its_keys_and_no_others_until_they_are_written_again() throws Exception {
         long lost = 0;
-        for (int seed = 0; seed < HISTORIES; seed++) {
+        for (int seed : TestSeeds.chosenOr(0, HISTORIES - 1).toArray()) {
             play(seed, Set.of(Kind.ITEMS, Kind.BLOOM, Kind.INDEX), true);
             lost += volume.set.lostItems();
             commit(KEYS);
             mergeAll();
             assertThat(volume.set.lostItems()).isZero();
         }
-        assertThat(lost).isPositive();
+        if (!TestSeeds.isChosen()) {
+            assertThat(lost).isPositive();
+        }
     }
 
+    @Tag("simulation")
     @Test
     void with_any_blocks_damaged_no_older_value_and_no_false_absence_is_returned() throws Exception {
-        for (int seed = 0; seed < 3 * HISTORIES; seed++) {
+        for (int seed : TestSeeds.chosenOr(0, 3 * HISTORIES - 1).toArray()) {
             play(seed, Set.of(Kind.values()), false);
         }
     }

@@ -2,11 +2,13 @@ package dev.cairn.transaction.run;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.TestSeeds;
 import dev.cairn.transaction.items.Item;
 import dev.cairn.transaction.items.Key;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -15,9 +17,10 @@ class RunModelTest {
     private final TreeMap<Key, Item> model = new TreeMap<>();
 
     static IntStream seeds() {
-        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 40 : 12);
+        return TestSeeds.chosenOr(1, Boolean.getBoolean("cairn.long") ? 40 : 12);
     }
 
+    @Tag("simulation")
     @ParameterizedTest
     @MethodSource("seeds")
     void what_is_read_is_what_was_committed_last_whatever_was_merged(int seed) throws Exception {

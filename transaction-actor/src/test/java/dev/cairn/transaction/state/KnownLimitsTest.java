@@ -2,12 +2,14 @@ package dev.cairn.transaction.state;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.TestSeeds;
 import dev.cairn.proto.Limits;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.Total;
 import java.util.Arrays;
 import java.util.List;
 import java.util.SplittableRandom;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Machines create and delete files for one owner, and commit when they like.
@@ -21,9 +23,12 @@ class KnownLimitsTest {
         return OWNER.message().toBuilder().addAllCounts(List.of(committed, 0L, 0L, 0L)).setLimits(Limits.newBuilder().setHardFiles(HARD)).build();
     }
 
+    @Tag("simulation")
     @Test
     void one_machine_gets_exactly_what_is_allowed_and_others_an_eighth_more() {
-        for (int seed = 1; seed <= (Boolean.getBoolean("cairn.long") ? 500 : 80); seed++) play(new SplittableRandom(seed), 1 + seed % 4);
+        for (int seed : TestSeeds.chosenOr(1, Boolean.getBoolean("cairn.long") ? 500 : 80).toArray()) {
+            play(new SplittableRandom(seed), 1 + seed % 4);
+        }
     }
 
     private void play(SplittableRandom random, int machines) {

@@ -26,6 +26,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeSet;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// What an operator's confirmation settles. Machines 0 to 2 have a slot and the mount 10 + number; the mount 13 is served.
@@ -228,6 +229,7 @@ class ConfirmationTest {
     }
 
     /// Slots fall silent and return, servers change, and the operator names any slot at any time.
+    @Tag("simulation")
     @Test
     void theServerSkipsExactlyTheSlotsThatWereConfirmedSinceTheyLastRan() {
         var random = new SplittableRandom(Long.getLong("cairn.seed", 1));

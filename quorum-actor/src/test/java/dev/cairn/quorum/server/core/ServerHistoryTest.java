@@ -2,6 +2,7 @@ package dev.cairn.quorum.server.core;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.TestSeeds;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import java.util.ArrayList;
@@ -25,10 +26,11 @@ import org.junit.jupiter.params.provider.MethodSource;
 /// `ClusterTest` plays real mounts through faults. Only these histories fill the volume and check what merging leaves.
 class ServerHistoryTest {
     static IntStream mergingSeeds() {
-        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 8 : 3);
+        return TestSeeds.chosenOr(1, Boolean.getBoolean("cairn.long") ? 8 : 3);
     }
 
     /// Long lives without accidents: everything goes down the levels, several jobs at once, in a volume that gets full.
+    @org.junit.jupiter.api.Tag("simulation")
     @ParameterizedTest
     @MethodSource("mergingSeeds")
     void merging_never_loses_and_never_revives(int seed) {
@@ -79,15 +81,16 @@ class ServerHistoryTest {
     }
 
     static IntStream restingSeeds() {
-        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 12 : 4);
+        return TestSeeds.chosenOr(1, Boolean.getBoolean("cairn.long") ? 12 : 4);
     }
 
     /// Fill a volume, delete what filled it, and the count of free blocks is what it was: whatever happened in between.
+    @org.junit.jupiter.api.Tag("simulation")
     @ParameterizedTest
     @MethodSource("restingSeeds")
     void what_a_volume_takes_when_left_alone_depends_on_its_items_alone(int seed) {
         var volume = new ScriptedMounts(2_000 + seed);
-        play(volume, 300 + 60 * seed);
+        play(volume, 300 + 60 * (seed % 13));
         if (volume.mounts.isEmpty()) volume.register(9, 900);
         for (var mount : java.util.List.copyOf(volume.mounts)) volume.commit(mount, false);
         leaveAlone(volume, 600, 1_000_000_000L);

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
+import dev.cairn.block.TestSeeds;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerRequest;
@@ -17,6 +18,7 @@ import java.util.BitSet;
 import java.util.List;
 import java.util.TreeMap;
 import java.util.function.Function;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// The server's histories, with snapshots made and deleted at random. The model lists every block of every snapshot.
@@ -77,11 +79,12 @@ class SnapshotHistoryTest {
     }
 
     /// [ScriptedMounts] also checks that commits and merges always get their blocks, and that a replay gives the same state.
+    @Tag("simulation")
     @Test
     void snapshots_hold_exactly_their_blocks_and_a_full_volume_keeps_merging() {
         int made = 0;
         int refused = 0;
-        for (int seed = 0; seed < Integer.getInteger("cairn.histories", 21); seed++) {
+        for (int seed : TestSeeds.chosenOr(0, Integer.getInteger("cairn.histories", 21) - 1).toArray()) {
             volume = new ScriptedMounts(seed, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).build());
             volume.filling = seed % 3 == 0;
             for (int step = 0; step < 800; step++) {
@@ -106,8 +109,10 @@ class SnapshotHistoryTest {
             volume.checkSpace();
             assertThat(volume.state.report().getData().getUsed()).isEqualTo(volume.usedData.blocks() + 1);
         }
-        assertThat(made).isGreaterThan(100);
-        assertThat(refused).isPositive();
+        if (!TestSeeds.isChosen()) {
+            assertThat(made).isGreaterThan(100);
+            assertThat(refused).isPositive();
+        }
     }
 
     @Test

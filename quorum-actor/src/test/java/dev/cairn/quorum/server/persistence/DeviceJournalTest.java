@@ -9,6 +9,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.block.MetadataBlock;
+import dev.cairn.block.TestSeeds;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.block.simulated.SimulatedDevice.Tearing;
 import dev.cairn.proto.ServerEvent;
@@ -23,6 +24,7 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.SplittableRandom;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -36,12 +38,13 @@ class DeviceJournalTest {
     private enum Damage { FLIPPED, ZEROED, FORMER, UNREADABLE }
 
     /// The labels name several slots in both cases: an only slot goes on alone until its next start.
+    @Tag("simulation")
     @ParameterizedTest(name = "shared: {0}")
     @ValueSource(booleans = {false, true})
     void a_power_cut_at_any_flush_keeps_what_was_promised(boolean shared) throws DeviceException {
         var sizes = new HashSet<Long>();
         int cuts = 0;
-        for (long seed = SEED; seed < SEED + (LONG ? 12 : 1); seed++) {
+        for (int seed : TestSeeds.chosenOr(1, LONG ? 12 : 1).toArray()) {
             var history = new JournalledHistory(seed, 384, 3, shared, Formats.V4);
             long born = history.metadata.recording().now();
             for (int step = 0; step < 70; step++) {
@@ -63,7 +66,9 @@ class DeviceJournalTest {
                 }
             }
         }
-        assertThat(sizes).as("the journal has changed its size").hasSizeGreaterThan(shared ? 1 : 2);
+        if (!TestSeeds.isChosen()) {
+            assertThat(sizes).as("the journal has changed its size").hasSizeGreaterThan(shared ? 1 : 2);
+        }
         System.out.printf("%d power cuts, shared: %s%n", cuts, shared);
     }
 
@@ -111,9 +116,10 @@ class DeviceJournalTest {
         return history;
     }
 
+    @Tag("simulation")
     @Test
     void one_bad_block_loses_nothing_and_is_mended() throws DeviceException {
-        for (long seed = SEED; seed < SEED + (LONG ? 10 : 1); seed++) {
+        for (int seed : TestSeeds.chosenOr(1, LONG ? 10 : 1).toArray()) {
             var history = withRecords(seed);
             var blocks = new ArrayList<>(List.of(0L, 1L, 2L, 3L));
             history.state.journalBlocks().toList().forEach(extent -> LongStream.range(extent.start(), extent.end()).forEach(blocks::add));

@@ -11,6 +11,7 @@ import dev.cairn.block.DeviceLayer;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.Formats;
 import dev.cairn.block.MetadataBlock;
+import dev.cairn.block.TestSeeds;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.block.simulated.SimulatedDevice.Tearing;
@@ -29,6 +30,7 @@ import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -101,11 +103,12 @@ class DiskJournalTest {
                 .map(replica -> replica.state().eventNr()).orElse(0L);
     }
 
+    @Tag("simulation")
     @ParameterizedTest(name = "{0} slots on {1}")
     @CsvSource({"1, aa", "3, abc"})
     void aPowerCutAtAnyFlushLeavesAConsistentStateWithoutAnyOneDisk(int slots, String machines) throws DeviceException {
         int cuts = 0;
-        for (long seed = 1; seed <= (Boolean.getBoolean("cairn.long") ? 12 : 1); seed++) {
+        for (int seed : TestSeeds.chosenOr(1, Boolean.getBoolean("cairn.long") ? 12 : 1).toArray()) {
             begin(seed, slots, machines);
             var recording = history.metadata.recording();
             long born = recording.now();

@@ -3,6 +3,7 @@ package dev.cairn.quorum.server.replication;
 import static dev.cairn.quorum.server.replication.PlacedVolume.GIB;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.TestSeeds;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.SlotNode;
@@ -22,6 +23,7 @@ import java.util.SplittableRandom;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Plays deaths, returns, cuts and overload on one thread, so that a seed repeats how the timeouts of election, joining, [SlotReach] and
@@ -30,6 +32,7 @@ class LivenessSimulationTest {
     private static final int SEEDS = Boolean.getBoolean("cairn.long") ? 500 : 12;
     private static final int STEPS_PER_SECOND = 10;
 
+    @Tag("simulation")
     @Test
     void deathsAndReturnsExpelNobody() {
         forEachSeed(history -> {
@@ -43,6 +46,7 @@ class LivenessSimulationTest {
         });
     }
 
+    @Tag("simulation")
     @Test
     void exactlyOneSideOfALastingCutIsExpelledUntilItEnds() {
         forEachSeed(history -> {
@@ -58,6 +62,7 @@ class LivenessSimulationTest {
         });
     }
 
+    @Tag("simulation")
     @Test
     void afterOverloadAllSlotsAreInOneClusterWhoseServerStays() {
         forEachSeed(history -> {
@@ -72,7 +77,7 @@ class LivenessSimulationTest {
     }
 
     private static void forEachSeed(Consumer<History> play) {
-        for (int seed = 0; seed < SEEDS; seed++) {
+        for (int seed : TestSeeds.chosenOr(0, SEEDS - 1).toArray()) {
             try {
                 play.accept(new History(new Random(new SplittableRandom(seed).nextLong())));
             } catch (AssertionError e) {

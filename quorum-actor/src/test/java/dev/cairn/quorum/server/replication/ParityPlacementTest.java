@@ -9,6 +9,7 @@ import dev.cairn.allocator.HolderId;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
+import dev.cairn.block.TestSeeds;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyPolicy;
@@ -21,6 +22,7 @@ import dev.cairn.replication.planner.Spread;
 import java.util.List;
 import java.util.Random;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -233,9 +235,11 @@ class ParityPlacementTest {
 
     /// Seed 21 converts 2+1 to 4+2 with next to no room.
     static LongStream seeds() {
-        return LongStream.range(0, Long.getLong("cairn.placement.seeds", System.getProperty("cairn.long") == null ? 1 : 60));
+        int count = Integer.getInteger("cairn.placement.seeds", System.getProperty("cairn.long") == null ? 1 : 60);
+        return TestSeeds.chosenOr(0, count - 1).asLongStream();
     }
 
+    @Tag("simulation")
     @ParameterizedTest
     @MethodSource("seeds")
     void forms_and_unequal_disks_change_and_the_map_comes_to_rest(long seed) {

@@ -17,18 +17,14 @@ import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
-import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Spread;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Random;
 import java.util.stream.Collectors;
-import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class PlacementTest {
@@ -42,7 +38,7 @@ class PlacementTest {
         return volume;
     }
 
-    private static void waitForRebuild(PlacedVolume volume) {
+    static void waitForRebuild(PlacedVolume volume) {
         volume.nowNanos += Spread.REBUILD_AFTER.toNanos();
     }
 
@@ -534,53 +530,7 @@ class PlacementTest {
         assertThat(volume.totalBytes(Role.METADATA)).isEqualTo(metadata);
     }
 
-    static LongStream seeds() {
-        return LongStream.range(0, Long.getLong("cairn.placement.seeds", 6));
-    }
-
-    @ParameterizedTest
-    @MethodSource("seeds")
-    void unequal_disks_come_and_die_and_go_and_the_map_comes_to_rest(long seed) {
-        var random = new Random(seed);
-        var volume = new PlacedVolume(GIB);
-        for (int i = 0; i < 14; i++) {
-            var devices = volume.map.devices().stream().filter(device -> !device.getRemoving()).toList();
-            var device = devices.get(random.nextInt(devices.size()));
-            var before = volume.report();
-            boolean promised = false;
-            switch (random.nextInt(8)) {
-                case 0, 1, 2 -> volume.add("abcde".substring(random.nextInt(5)).substring(0, 1), random.nextLong(300, 3000) * MIB + 4096);
-                case 3 -> volume.fill(random.nextBoolean() ? 1 : random.nextDouble());
-                case 4 -> volume.useMetadata(random.nextLong(60) * MIB);
-                case 5 -> {
-                    var reply = volume.order(ManageCopies.newBuilder().addRemove(device.getNr()));
-                    promised = !reply.hasRefused() && reply.getCopiesReport().getShortfallBytes() == 0;
-                }
-                case 6 -> volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(1 + random.nextInt(3))));
-                default -> {
-                    volume.setOut(device.getNr(), !device.getOut());
-                    waitForRebuild(volume);
-                }
-            }
-            if (random.nextInt(3) == 0) {
-                // The next event meets the work half done.
-                volume.plan();
-                volume.runJob();
-                volume.verify();
-                if (i % 2 == 0) {
-                    volume.order(ManageCopies.newBuilder().addCancel(device.getNr()));
-                }
-                continue;
-            }
-            volume.settle();
-            assertThat(Placement.plan(volume.map, volume.state.pools(), volume.nowNanos / 1_000_000_000).isEmpty()).isTrue();
-            if (volume.map.devices().stream().noneMatch(VolumeDevice::getOut)) {
-                assertAtItsBest(volume, promised && before.getUnderprotectedBytes() == 0 ? device.getNr() : -1);
-            }
-        }
-    }
-
-    private static void assertAtItsBest(PlacedVolume volume, int removedNr) {
+    static void assertAtItsBest(PlacedVolume volume, int removedNr) {
         var report = volume.report();
         assertThat(volume.map.missing()).isEmpty();
         assertThat(volume.map.device(removedNr)).as("a device whose copies were said to fit").isNull();

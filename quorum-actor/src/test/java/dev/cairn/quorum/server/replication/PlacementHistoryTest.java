@@ -1,0 +1,68 @@
+package dev.cairn.quorum.server.replication;
+
+import static dev.cairn.quorum.server.replication.PlacedVolume.GIB;
+import static dev.cairn.quorum.server.replication.PlacedVolume.MIB;
+import static dev.cairn.quorum.server.replication.PlacementTest.assertAtItsBest;
+import static dev.cairn.quorum.server.replication.PlacementTest.waitForRebuild;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.block.TestSeeds;
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.planner.Placement;
+import java.util.Random;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/// Random histories of a volume with replicas.
+class PlacementHistoryTest {
+    static LongStream seeds() {
+        return TestSeeds.chosenOr(0, Integer.getInteger("cairn.placement.seeds", 6) - 1).asLongStream();
+    }
+
+    @Tag("simulation")
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void unequal_disks_come_and_die_and_go_and_the_map_comes_to_rest(long seed) {
+        var random = new Random(seed);
+        var volume = new PlacedVolume(GIB);
+        for (int i = 0; i < 14; i++) {
+            var devices = volume.map.devices().stream().filter(device -> !device.getRemoving()).toList();
+            var device = devices.get(random.nextInt(devices.size()));
+            var before = volume.report();
+            boolean promised = false;
+            switch (random.nextInt(8)) {
+                case 0, 1, 2 -> volume.add("abcde".substring(random.nextInt(5)).substring(0, 1), random.nextLong(300, 3000) * MIB + 4096);
+                case 3 -> volume.fill(random.nextBoolean() ? 1 : random.nextDouble());
+                case 4 -> volume.useMetadata(random.nextLong(60) * MIB);
+                case 5 -> {
+                    var reply = volume.order(ManageCopies.newBuilder().addRemove(device.getNr()));
+                    promised = !reply.hasRefused() && reply.getCopiesReport().getShortfallBytes() == 0;
+                }
+                case 6 -> volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(1 + random.nextInt(3))));
+                default -> {
+                    volume.setOut(device.getNr(), !device.getOut());
+                    waitForRebuild(volume);
+                }
+            }
+            if (random.nextInt(3) == 0) {
+                // The next event meets the work half done.
+                volume.plan();
+                volume.runJob();
+                volume.verify();
+                if (i % 2 == 0) {
+                    volume.order(ManageCopies.newBuilder().addCancel(device.getNr()));
+                }
+                continue;
+            }
+            volume.settle();
+            assertThat(Placement.plan(volume.map, volume.state.pools(), volume.nowNanos / 1_000_000_000).isEmpty()).isTrue();
+            if (volume.map.devices().stream().noneMatch(VolumeDevice::getOut)) {
+                assertAtItsBest(volume, promised && before.getUnderprotectedBytes() == 0 ? device.getNr() : -1);
+            }
+        }
+    }
+}
