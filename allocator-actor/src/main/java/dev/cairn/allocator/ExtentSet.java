@@ -1,21 +1,16 @@
 package dev.cairn.allocator;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
-import com.google.protobuf.CodedOutputStream;
 import dev.cairn.block.Extent;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
-import java.util.function.LongConsumer;
 
 /// A set of blocks, kept as extents that never touch each other: what is freed beside something free becomes one with it.
 ///
-/// Built for tens of millions of extents: they stand in an [ExtentTree], two longs each and no object for an extent, so an
-/// operation looks into one small leaf: below 1 µs at ten million free extents. An extent takes 17 bytes of memory in a set
-/// that was filled in order and 19 in one that was shaken since, so thirty million take 0.6 GB; in a snapshot it takes 2 to
-/// 6 bytes. `ExtentSetBenchmark` in src/jmh/java measures all three.
+/// Built for tens of millions of extents: an [ExtentTree] keeps them in their stored form of 2 to 6 bytes, with about one more for its
+/// index, and an operation decodes one small leaf. `ExtentSetBenchmark` in src/jmh/java measures time and memory.
 ///
 /// What a search finds depends on the blocks in the set alone, never on how the tree happens to be cut.
 ///
@@ -149,6 +144,16 @@ public final class ExtentSet {
         return found;
     }
 
+    /// How many blocks of `[from, to)` are in the set. It adds up the sums of leaves, and does not visit their extents.
+    public long blocksWithin(long from, long to) {
+        return tree.countWithin(from, to, true);
+    }
+
+    /// How many extents reach into `[from, to)`, at the same cost.
+    public long extentsWithin(long from, long to) {
+        return tree.countWithin(from, to, false);
+    }
+
     /// The first extent that has at least `count` blocks from `from` on, without its blocks before `from`; null when there is none.
     public Extent firstFit(long count, long from) {
         if (tree.seek(from) && tree.end() >= from + count) return new Extent(from, tree.end() - from);
@@ -271,35 +276,27 @@ public final class ExtentSet {
 
     /// Number of extents, then for each the gap before it and its length, all as variable-length integers: two to six
     /// bytes for an extent. Equal sets have equal encodings. The container guards them with a checksum.
-    public byte[] encode() {
-        long[] size = {0};
-        forEachNumber(number -> size[0] += CodedOutputStream.computeUInt64SizeNoTag(number));
-        var bytes = new byte[Math.toIntExact(size[0])];
-        var out = CodedOutputStream.newInstance(bytes);
-        forEachNumber(number -> {
-            try {
-                out.writeUInt64NoTag(number);
-            } catch (IOException e) {
-                throw new UncheckedIOException("memory cannot be written", e);
-            }
-        });
-        return bytes;
+    ///
+    /// The result shares most of its memory with the set, and stays as it is when the set changes. Any thread may read it.
+    public ByteString encoded() {
+        return tree.encoded();
     }
 
-    private void forEachNumber(LongConsumer visitor) {
-        long[] last = {0};
-        visitor.accept(extents());
-        forEach((start, count) -> {
-            visitor.accept(start - last[0]);
-            visitor.accept(count);
-            last[0] = start + count;
-        });
+    public byte[] encode() {
+        return encoded().toByteArray();
+    }
+
+    public static ExtentSet decode(byte[] bytes) {
+        return decode(ByteString.copyFrom(bytes));
     }
 
     /// @throws IllegalArgumentException when the bytes are not the encoding of a set
-    public static ExtentSet decode(byte[] bytes) {
+    public static ExtentSet decode(ByteString bytes) {
         var set = new ExtentSet();
-        decode(CodedInputStream.newInstance(bytes), set::add);
+        var loader = set.tree.new Loader();
+        decode(bytes.newCodedInput(), loader);
+        loader.finish();
+        set.blocks = set.blocksWithin(0, Long.MAX_VALUE);
         return set;
     }
 
@@ -324,7 +321,7 @@ public final class ExtentSet {
     @Override
     public boolean equals(Object other) {
         return other instanceof ExtentSet set && blocks == set.blocks && extents() == set.extents()
-                && Arrays.equals(encode(), set.encode());
+                && encoded().equals(set.encoded());
     }
 
     @Override

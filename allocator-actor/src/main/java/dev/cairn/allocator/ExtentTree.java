@@ -1,72 +1,23 @@
 package dev.cairn.allocator;
 
+import com.google.protobuf.ByteString;
 import java.util.Arrays;
 
 /// Extents in address order that neither touch nor overlap, and a place among them: what stands under [ExtentSet].
 ///
 ///     top     for each group:  first block, largest extent, the group          some thousand of them
 ///     group   for each leaf:   first block, largest extent, size, the leaf     up to 256
-///     leaf    for each extent: first block, block behind the last              up to 64, one array, no object for each
+///     leaf    for each extent: first block, block behind the last              up to 64, no object for each
 ///
-/// Leaves are small because an operation looks at one of them, and nearly all of the time goes into fetching it from memory:
-/// with 64 extents that is one or two cache lines for a search that begins where the block would be if extents were spread
-/// evenly, and sixteen when the leaf's largest extent has to be found anew. Groups are there so that splitting a leaf moves a
+/// Leaves are small because an operation decodes one of them, see [LeafGroup]. Groups are there so that splitting a leaf moves a
 /// few kilobytes and not one entry for every leaf there is.
-///
-/// An extent takes 16 bytes and its part of the slack: a leaf grows by an eighth at a time, and one that is not full after
-/// a split is cut to size. `ExtentSetBenchmark` measures both.
 ///
 /// The place is an extent, or before the first one; every change leaves it somewhere, to be sought again. One thread.
 final class ExtentTree {
     static final int LEAF_MAX = 64, GROUP_MAX = 256;
 
-    private static final class Group {
-        // They grow to GROUP_MAX: there are many small sets, some for a single commit.
-        long[] firsts = new long[1];
-        long[] largests = new long[1];
-        byte[] sizes = new byte[1];
-        long[][] leaves = new long[1][];
-        int count;
-
-        private void makeRoom(int wanted) {
-            if (wanted <= firsts.length) return;
-            int room = Math.min(GROUP_MAX, Math.max(wanted, 2 * firsts.length));
-            firsts = Arrays.copyOf(firsts, room);
-            largests = Arrays.copyOf(largests, room);
-            sizes = Arrays.copyOf(sizes, room);
-            leaves = Arrays.copyOf(leaves, room);
-        }
-
-        /// Moves `length` leaves, within the group or into another.
-        void move(int from, Group to, int at, int length) {
-            to.makeRoom(at + length);
-            System.arraycopy(firsts, from, to.firsts, at, length);
-            System.arraycopy(largests, from, to.largests, at, length);
-            System.arraycopy(sizes, from, to.sizes, at, length);
-            System.arraycopy(leaves, from, to.leaves, at, length);
-        }
-
-        void put(int at, long[] leaf, int size) {
-            makeRoom(at + 1);
-            leaves[at] = leaf;
-            sizes[at] = (byte) size;
-            firsts[at] = leaf[0];
-            largests[at] = largestOf(leaf, size);
-        }
-
-        void cutTo(int newCount) {
-            Arrays.fill(leaves, newCount, count, null);
-            count = newCount;
-        }
-
-        long largest() {
-            long largest = 0;
-            for (int i = 0; i < count; i++) largest = Math.max(largest, largests[i]);
-            return largest;
-        }
-    }
-
-    private Group[] groups = new Group[1];
+    private final LeafGroup.Reader reader = new LeafGroup.Reader();
+    private LeafGroup[] groups = new LeafGroup[1];
     private long[] firsts = new long[1];
     private long[] largests = new long[1];
     private int count;
@@ -91,7 +42,7 @@ final class ExtentTree {
         }
         var group = groups[g];
         l = floor(group.firsts, 1, group.count, block, guess(firsts, g, count, group.count, block));
-        i = floor(group.leaves[l], 2, group.sizes[l], block, guess(group.firsts, l, group.count, group.sizes[l], block));
+        i = floor(reader.read(group, l), 2, group.sizes[l], block, guess(group.firsts, l, group.count, group.sizes[l], block));
         return true;
     }
 
@@ -145,11 +96,11 @@ final class ExtentTree {
     }
 
     long start() {
-        return groups[g].leaves[l][2 * i];
+        return reader.read(groups[g], l)[2 * i];
     }
 
     long end() {
-        return groups[g].leaves[l][2 * i + 1];
+        return reader.read(groups[g], l)[2 * i + 1];
     }
 
     /// To the first extent behind the place that has at least so many blocks; false, and the place stays, when there is none.
@@ -181,8 +132,8 @@ final class ExtentTree {
         return false;
     }
 
-    private static int inLeaf(Group group, int l, int from, long blocks) {
-        long[] leaf = group.leaves[l];
+    private int inLeaf(LeafGroup group, int l, int from, long blocks) {
+        long[] leaf = reader.read(group, l);
         for (int k = from; k < group.sizes[l]; k++) if (leaf[2 * k + 1] - leaf[2 * k] >= blocks) return k;
         return -1;
     }
@@ -195,11 +146,67 @@ final class ExtentTree {
 
     /// All of them in order. The place stays: the visitor may ask the same tree.
     void forEach(ExtentSet.Visitor visitor) {
+        var own = new LeafGroup.Reader();
         for (int h = 0; h < count; h++)
             for (int k = 0; k < groups[h].count; k++) {
-                long[] leaf = groups[h].leaves[k];
+                long[] leaf = own.read(groups[h], k);
                 for (int at = 0; at < 2 * groups[h].sizes[k]; at += 2) visitor.extent(leaf[at], leaf[at + 1] - leaf[at]);
             }
+    }
+
+    /// The blocks in `[from, to)`, or the extents that reach into it. Only the leaves at both ends are decoded.
+    long countWithin(long from, long to, boolean blocks) {
+        if (from >= to || !(seek(from) && end() > from || next()) || start() >= to) return 0;
+        int fromG = g, fromL = l;
+        long sum = blocks ? -LeafGroup.blocksOf(reader.read(groups[g], l), 0, i) - Math.max(0, from - start()) : -i;
+        seek(to - 1);
+        for (int h = fromG; h <= g; h++)
+            for (int k = h == fromG ? fromL : 0, end = h == g ? l : groups[h].count; k < end; k++)
+                sum += blocks ? groups[h].blocks(k) : groups[h].sizes[k];
+        return sum + (blocks ? LeafGroup.blocksOf(reader.read(groups[g], l), 0, i + 1) - Math.max(0, end() - to) : i + 1);
+    }
+
+    ByteString encoded() {
+        var encoder = new LeafGroup.Encoder();
+        var endBytes = new int[GROUP_MAX];
+        encoder.add(extents);
+        for (int h = 0; h < count; h++) encoder.add(groups[h], endBytes);
+        return encoder.bytes();
+    }
+
+    /// Fills an empty tree in address order, and packs each group once. It leaves room, so that the first changes split nothing.
+    final class Loader implements ExtentSet.Visitor {
+        private final long[] leaf = new long[2 * (LEAF_MAX - LEAF_MAX / 16)];
+        private LeafGroup group = new LeafGroup();
+        private int size;
+
+        @Override
+        public void extent(long start, long blocks) {
+            if (2 * size == leaf.length) {
+                endLeaf();
+                if (group.count == GROUP_MAX - GROUP_MAX / 16) endGroup();
+            }
+            leaf[2 * size] = start;
+            leaf[2 * size++ + 1] = start + blocks;
+        }
+
+        void finish() {
+            if (size == 0) return;
+            endLeaf();
+            endGroup();
+        }
+
+        private void endLeaf() {
+            group.put(group.count++, Arrays.copyOf(leaf, 2 * size), size);
+            extents += size;
+            size = 0;
+        }
+
+        private void endGroup() {
+            group.packIfDue();
+            insertGroup(count, group);
+            group = new LeafGroup();
+        }
     }
 
     // ---- changes at the place
@@ -207,20 +214,21 @@ final class ExtentTree {
     /// The extent at the place has other bounds now, and is still between its neighbours.
     void set(long start, long end) {
         var group = groups[g];
-        long[] leaf = group.leaves[l];
+        long[] leaf = group.open(l);
         long before = leaf[2 * i + 1] - leaf[2 * i], now = end - start;
         leaf[2 * i] = start;
         leaf[2 * i + 1] = end;
         if (i == 0) firstChanged(group);
         if (now >= before) raise(group, now);
         else lower(group, before);
+        group.packIfDue();
     }
 
     /// Puts an extent behind the place, and before the next one.
     void insert(long start, long end) {
         extents++;
         if (count == 0) {
-            var only = new Group();
+            var only = new LeafGroup();
             only.put(0, new long[] {start, end}, 1);
             only.count = 1;
             insertGroup(0, only);
@@ -228,12 +236,13 @@ final class ExtentTree {
         }
         var group = groups[g];
         int at = i + 1, size = group.sizes[l];
-        long[] leaf = group.leaves[l];
+        long[] leaf = group.open(l);
         if (size < LEAF_MAX) {
-            group.leaves[l] = leaf = withEntry(leaf, size, at, start, end);
+            group.replace(l, withEntry(leaf, size, at, start, end));
             group.sizes[l]++;
             if (at == 0) firstChanged(group);
             raise(group, end - start);
+            group.packIfDue();
             return;
         }
         // An ascending fill leaves full leaves behind instead of halves.
@@ -247,12 +256,14 @@ final class ExtentTree {
         if (l == 0) firsts[g] = left[0];
         largests[g] = group.largest();
         insertLeaf(l + 1, right, rightSize, append);
+        group.packIfDue();
     }
 
     /// Takes the extent at the place away.
     void delete() {
         var group = groups[g];
-        long[] leaf = group.leaves[l];
+        group.packIfDue();
+        long[] leaf = group.open(l);
         long before = leaf[2 * i + 1] - leaf[2 * i];
         int size = --group.sizes[l];
         extents--;
@@ -287,7 +298,7 @@ final class ExtentTree {
         var group = groups[g];
         if (group.count == GROUP_MAX) {
             int keep = append ? GROUP_MAX : GROUP_MAX / 2;
-            var right = new Group();
+            var right = new LeafGroup();
             group.move(keep, right, 0, GROUP_MAX - keep);
             right.count = GROUP_MAX - keep;
             group.cutTo(keep);
@@ -298,6 +309,7 @@ final class ExtentTree {
                 placeLeaf(group, at, leaf, size);
                 largests[g] = group.largest();
             }
+            right.packIfDue();
             insertGroup(g + 1, right);
             return;
         }
@@ -305,7 +317,7 @@ final class ExtentTree {
         largests[g] = Math.max(largests[g], group.largests[at]);
     }
 
-    private static void placeLeaf(Group group, int at, long[] leaf, int size) {
+    private static void placeLeaf(LeafGroup group, int at, long[] leaf, int size) {
         group.move(at, group, at + 1, group.count - at);
         group.put(at, leaf, size);
         group.count++;
@@ -328,25 +340,26 @@ final class ExtentTree {
         }
     }
 
-    private void joinLeaves(Group group, int at) {
+    private void joinLeaves(LeafGroup group, int at) {
         int left = group.sizes[at], right = group.sizes[at + 1];
         if (left + right > LEAF_MAX * 3 / 4) return;
-        long[] joined = Arrays.copyOf(group.leaves[at], 2 * (left + right));
-        System.arraycopy(group.leaves[at + 1], 0, joined, 2 * left, 2 * right);
+        long[] joined = Arrays.copyOf(group.open(at), 2 * (left + right));
+        System.arraycopy(group.open(at + 1), 0, joined, 2 * left, 2 * right);
         group.put(at, joined, left + right);
         deleteLeaf(at + 1);
     }
 
     private void joinGroups(int at) {
-        Group left = groups[at], right = groups[at + 1];
+        LeafGroup left = groups[at], right = groups[at + 1];
         if (left.count + right.count > GROUP_MAX * 3 / 4) return;
         right.move(0, left, left.count, right.count);
         left.count += right.count;
+        left.packIfDue();
         largests[at] = Math.max(largests[at], largests[at + 1]);
         deleteGroup(at + 1);
     }
 
-    private void insertGroup(int at, Group group) {
+    private void insertGroup(int at, LeafGroup group) {
         if (count == groups.length) {
             int capacity = count + count / 2 + 1;
             groups = Arrays.copyOf(groups, capacity);
@@ -373,27 +386,27 @@ final class ExtentTree {
 
     // ---- first blocks and largest extents
 
-    private void firstChanged(Group group) {
-        group.firsts[l] = group.leaves[l][0];
+    private void firstChanged(LeafGroup group) {
+        group.firsts[l] = group.open(l)[0];
         if (l == 0) firsts[g] = group.firsts[0];
     }
 
     /// An extent of so many blocks stands in the leaf now.
-    private void raise(Group group, long blocks) {
+    private void raise(LeafGroup group, long blocks) {
         if (blocks <= group.largests[l]) return;
         group.largests[l] = blocks;
         if (blocks > largests[g]) largests[g] = blocks;
     }
 
     /// An extent that had so many blocks has fewer now, or is gone.
-    private void lower(Group group, long blocks) {
+    private void lower(LeafGroup group, long blocks) {
         if (blocks < group.largests[l]) return;
-        long now = largestOf(group.leaves[l], group.sizes[l]);
+        long now = largestOf(group.open(l), group.sizes[l]);
         group.largests[l] = now;
         if (now < blocks && blocks == largests[g]) largests[g] = group.largest();
     }
 
-    private static long largestOf(long[] leaf, int size) {
+    static long largestOf(long[] leaf, int size) {
         long largest = 0;
         for (int k = 0; k < 2 * size; k += 2) largest = Math.max(largest, leaf[k + 1] - leaf[k]);
         return largest;

@@ -355,8 +355,8 @@ public final class SpacePools {
 
     /// How many of the blocks are in a free pool.
     public long freeBlocks(Role space, Extent blocks) {
-        var pools = space == Role.DATA ? List.of(dataFree) : List.of(metadataAvail, metadataFreed);
-        return pools.stream().mapToLong(pool -> Extent.blocks(pool.within(blocks.start(), blocks.end(), Integer.MAX_VALUE))).sum();
+        long from = blocks.start(), to = blocks.end();
+        return space == Role.DATA ? dataFree.blocksWithin(from, to) : metadataAvail.blocksWithin(from, to) + metadataFreed.blocksWithin(from, to);
     }
 
     /// Whether all the blocks are in the free pools.

@@ -177,6 +177,8 @@ class ExtentSetTest {
         for (long start : starts) set.add(start, model.get(start));
         same(set, model);
         assertThat(set.end()).isEqualTo(end);
+        var checkpoint = set.encoded();
+        var atCheckpoint = new TreeMap<>(model);
         for (int i = 0; i < 30_000; i++) {
             long goal = random.nextInt(4) == 0 ? random.nextLong(end) : starts.get(random.nextInt(starts.size())) + random.nextInt(6);
             long count = 1 + random.nextInt(9);
@@ -212,6 +214,7 @@ class ExtentSetTest {
         }
         assertThat(set.isEmpty()).isTrue();
         assertThat(set.extents()).isZero();
+        same(ExtentSet.decode(checkpoint), atCheckpoint);
     }
 
     private static void same(ExtentSet set, TreeMap<Long, Long> model) {
@@ -220,6 +223,15 @@ class ExtentSetTest {
         var list = new ArrayList<Extent>();
         model.forEach((start, count) -> list.add(new Extent(start, count)));
         assertThat(set.toList()).isEqualTo(list);
+        assertThat(ExtentSet.decode(set.encoded()).toList()).isEqualTo(list);
+        var random = new SplittableRandom(list.size());
+        for (int i = 0; i < 40; i++) {
+            int first = random.nextInt(list.size()), last = Math.min(list.size() - 1, first + random.nextInt(1 << random.nextInt(17)));
+            long from = list.get(first).start() + random.nextInt(-2, 9), to = list.get(last).start() + random.nextInt(-2, 9);
+            var inside = set.within(from, to, Integer.MAX_VALUE);
+            assertThat(set.blocksWithin(from, to)).isEqualTo(Extent.blocks(inside));
+            assertThat(set.extentsWithin(from, to)).isEqualTo(inside.size());
+        }
     }
 
     /// What is found depends on the blocks alone: a set that was built in another order answers the same.

@@ -1,7 +1,6 @@
 package dev.cairn.quorum.state;
 
 import com.google.protobuf.ByteString;
-import com.google.protobuf.UnsafeByteOperations;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.SpacePools;
@@ -242,17 +241,17 @@ public final class ServerState {
                 .setChangedUnixSeconds(changedUnixSeconds)
                 .addAllTasks(tasks.values()).setNextJobId(nextJobId).addAllRoundRunIds(round).addAllSlotNodes(slotNodes.values());
         if (geometry != null)
-            snapshot.setGeometry(geometry).setMetadataAvail(encode(pools.metadataAvail()))
-                    .setMetadataFreed(encode(pools.metadataFreed())).setDataFree(encode(pools.dataFree()));
+            snapshot.setGeometry(geometry).setMetadataAvail(pools.metadataAvail().encoded())
+                    .setMetadataFreed(pools.metadataFreed().encoded()).setDataFree(pools.dataFree().encoded());
         if (geometry != null) snapshots.store().ifPresent(snapshot::setVolumeSnapshots);
         if (parking.hasPark()) snapshot.setParking(parking);
         if (chunks.version() > 0) snapshot.setChunkMap(chunks.toMessage());
-        if (!journalHeads.isEmpty()) snapshot.getJournalBuilder().setBlocks(encode(journalBlocks())).addAllHeads(journalHeads);
+        if (!journalHeads.isEmpty()) snapshot.getJournalBuilder().setBlocks(journalBlocks().encoded()).addAllHeads(journalHeads);
         for (var mount : mounts.values()) {
             var holder = HolderId.mount(mount.rid);
             var one = ServerSnapshot.MountSnapshot.newBuilder().setRid(mount.rid).setNodeId(mount.nodeId)
-                    .setNodeIncarnation(mount.nodeIncarnation).setServed(mount.served).setMetadataShare(encode(pools.metadataShare(holder)))
-                    .setDataShare(encode(pools.dataShare(holder))).setForgottenNr(mount.forgottenNr());
+                    .setNodeIncarnation(mount.nodeIncarnation).setServed(mount.served).setMetadataShare(pools.metadataShare(holder).encoded())
+                    .setDataShare(pools.dataShare(holder).encoded()).setForgottenNr(mount.forgottenNr());
             mount.kept().forEach((nr, reply) -> one.addKept(KeptReply.newBuilder().setRequestNr(nr).setReply(reply)));
             snapshot.addMounts(one);
         }
@@ -280,8 +279,8 @@ public final class ServerState {
         if (!snapshot.hasGeometry()) return state;
         var made = state.geometry = snapshot.getGeometry();
         state.pools = new SpacePools(made.getMetadataBlocks(), made.getMetadataFirst(), made.getDataBlocks(),
-                made.getDataFirst(), decode(snapshot.getMetadataAvail()), decode(snapshot.getMetadataFreed()),
-                decode(snapshot.getDataFree()));
+                made.getDataFirst(), ExtentSet.decode(snapshot.getMetadataAvail()), ExtentSet.decode(snapshot.getMetadataFreed()),
+                ExtentSet.decode(snapshot.getDataFree()));
         state.snapshots = new SnapshotTable(state.pools, snapshot.getVolumeSnapshots());
         if (snapshot.hasChunkMap()) {
             state.chunks.apply(snapshot.getChunkMap());
@@ -289,13 +288,13 @@ public final class ServerState {
         }
         if (snapshot.hasJournal()) {
             state.journalHeads = snapshot.getJournal().getHeadsList();
-            state.pools.restoreShare(HolderId.JOURNAL, decode(snapshot.getJournal().getBlocks()), new ExtentSet());
+            state.pools.restoreShare(HolderId.JOURNAL, ExtentSet.decode(snapshot.getJournal().getBlocks()), new ExtentSet());
         }
         for (var mount : snapshot.getMountsList()) {
             var record = new MountRecord(mount.getRid(), mount.getNodeId(), mount.getNodeIncarnation(), mount.getServed());
             record.restore(mount.getForgottenNr(), mount.getKeptList());
             state.mounts.put(record.rid, record);
-            state.pools.restoreShare(HolderId.mount(record.rid), decode(mount.getMetadataShare()), decode(mount.getDataShare()));
+            state.pools.restoreShare(HolderId.mount(record.rid), ExtentSet.decode(mount.getMetadataShare()), ExtentSet.decode(mount.getDataShare()));
         }
         for (var task : snapshot.getTasksList()) {
             state.tasks.put(task.getJobId(), task);
@@ -303,16 +302,6 @@ public final class ServerState {
                     new ExtentSet(Extent.of(task.getSpaceList())), new ExtentSet());
         }
         return state;
-    }
-
-    private static ByteString encode(ExtentSet set) {
-        return UnsafeByteOperations.unsafeWrap(set.encode());
-    }
-
-    private static ExtentSet decode(ByteString bytes) {
-        var set = new ExtentSet();
-        ExtentSet.decode(bytes.newCodedInput(), set::add);
-        return set;
     }
 
     // ---- questions
