@@ -315,7 +315,7 @@ class ClusterHistory extends World {
         count("healed disks");
     }
 
-    private Set<Integer> archivedStamps() {
+    Set<Integer> archivedStamps() {
         return original.log.contents().files().entrySet().stream().filter(file -> file.getKey().contains(FileProgram.ARCHIVED))
                 .flatMap(file -> file.getValue().stream()).collect(Collectors.toCollection(TreeSet::new));
     }

@@ -1,0 +1,299 @@
+package dev.cairn.it.copies;
+
+import static dev.cairn.it.copies.Scheduler.SECOND;
+
+import com.google.protobuf.TextFormat;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DiskStamp;
+import dev.cairn.it.copies.Violation.Kind;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Code;
+import dev.cairn.replication.planner.Spread;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+/// A whole cluster whose faults overlap, with commands between them. Nothing waits for a repair, most clusters have no spare disk, and
+/// each seed plays only some kinds of [Event]. [Redundancy] checks each drop and each overwrite.
+final class RepairHistory extends ClusterHistory {
+    private static final int DISK_BYTES = 96 << 20;
+    private static final List<Code> CODES =
+            List.of(new Code(4, 2), Code.replicas(2), new Code(2, 1), new Code(4, 2), Code.replicas(3), new Code(2, 2), new Code(2, 2));
+
+    private enum Event {
+        MACHINE_LEAVES, DISK_LEAVES, ALL_RETURN, ROT, DISK_DIES, OLD_IMAGE, SERVER_DIES, GRACE_PERIOD_ENDS,
+        SCRUB, JOIN, ADD_DISK, REMOVE_DISK, CONVERT
+    }
+
+    private final Redundancy redundancy = new Redundancy(this);
+    private final ChunkMap map = redundancy.map;
+    private final Code firstCode;
+    private final List<Event> events = new ArrayList<>(List.of(any(List.of(Event.MACHINE_LEAVES, Event.DISK_LEAVES)), Event.ROT));
+    private final List<OwnedDisk> pulled = new ArrayList<>();
+    private Machine absent;
+    private OwnedDisk imaged;
+    private int[] image;
+
+    RepairHistory(long seed, Omission omission, Consumer<String> log) {
+        super(seed, omission, log);
+        firstCode = CODES.get(Math.floorMod(seed, CODES.size()));
+        Stream.of(Event.values()).filter(_ -> oneIn(2)).forEach(events::add);
+    }
+
+    @Override
+    boolean playsParity() {
+        return true;
+    }
+
+    @Override
+    void installDisks(List<Machine> members) {
+        int count = members.size() * Math.ceilDiv(firstCode.width(), members.size()) + (oneIn(3) ? 1 : 0);
+        for (int i = 0; i < count; i++) {
+            install(new OwnedDisk(this, members.get(i % members.size()), DISK_BYTES));
+        }
+    }
+
+    @Override
+    void journalled(List<ServerEvent> batch, ServerState state) {
+        if (map.version() == 0) {
+            map.apply(state.chunks().toMessage());
+        } else {
+            batch.stream().filter(ServerEvent::hasChunkMapChanged).map(ServerEvent::getChunkMapChanged).forEach(redundancy::follow);
+        }
+    }
+
+    @Override
+    boolean wasCommitted(int stamp) {
+        return Cells.isOfData(stamp);
+    }
+
+    @Override
+    void overwritten(int firstCell, int endCell) {
+        redundancy.requireYield();
+    }
+
+    @Override
+    void happen() {
+        found();
+        order(ManageCopies.newBuilder().setPolicy(firstCode.applyTo(map.policy().toBuilder())));
+        await("the first conversion does not end", () -> isAtRest() && !watchArchive().isEmpty());
+        imaged = any(ownedDisks());
+        image = imaged.durable.clone();
+        time.sleep(7 * SECOND);
+        for (int left = 5 + random.nextInt(6); left > 0; left--) {
+            var event = any(events);
+            say(() -> "next: " + event);
+            await("no server is elected", original::serves);
+            watchArchive();
+            play(event);
+            time.sleep(upTo(oneIn(2) ? 2 * SECOND : 20 * SECOND));
+        }
+        endTheFaults();
+        redundancy.requireNoSpread();
+        new StoredFiles(this, original.replay(original.log)).requireSnapshots();
+        checkTheEnd(original);
+    }
+
+    private List<Block> watchArchive() {
+        var archived = archivedStamps();
+        redundancy.blocks = new StoredFiles(this, original.replay(original.log)).blocks().stream()
+                .filter(block -> block.stamps().length == Block.DATA_CELLS && archived.contains(block.stamps()[0])).toList();
+        return redundancy.blocks;
+    }
+
+    private void play(Event event) {
+        var disk = any(ownedDisks());
+        switch (event) {
+            case MACHINE_LEAVES -> switchOff((Machine) disk.node);
+            case DISK_LEAVES -> pull(disk);
+            case ALL_RETURN -> bringAllBack();
+            case ROT -> redundancy.rot(disk);
+            case DISK_DIES -> destroy(disk);
+            case OLD_IMAGE -> restoreImage();
+            case SERVER_DIES -> original.term.end();
+            case GRACE_PERIOD_ENDS -> order(ManageCopies.newBuilder().setPolicy(map.policy().toBuilder().setRebuildAfterSeconds(5)));
+            case SCRUB -> scrub();
+            case JOIN -> join();
+            case ADD_DISK -> addDisk(any(original.running()));
+            case REMOVE_DISK -> remove(disk);
+            case CONVERT -> convert(any(CODES));
+        }
+    }
+
+    private void order(ManageCopies.Builder order) {
+        commands.manage(any(original.running()), order);
+    }
+
+    private boolean works(Disk disk) {
+        return disk.node.isUp() && disk.node.disks.contains(disk) && device(disk) != null && !device(disk).getOut();
+    }
+
+    private boolean isAtRest() {
+        return isRepaired(original) && map.chunksWithLeavingCopies().isEmpty()
+                && map.devices().stream().noneMatch(device -> device.getVerifyAll() || device.getRemoving())
+                && map.chunks(Role.DATA).stream().noneMatch(chunk -> chunk.hasOtherCodeThan(Spread.code(map.policy()).k()));
+    }
+
+    // ---- faults
+
+    private void switchOff(Machine machine) {
+        if (absent == null && original.running().size() > 2) {
+            boolean bearable = isAtRest() && disks.stream().allMatch(this::works)
+                    && !map.areNeeded(machine.disks.stream().map(disk -> device(disk).getNr()).collect(Collectors.toSet()));
+            absent = machine;
+            machine.stop(oneIn(2));
+            if (bearable) {
+                awaitFsyncs(original);
+                count("fsyncs without a machine");
+            }
+        }
+    }
+
+    private void pull(OwnedDisk disk) {
+        if (works(disk) && pulled.size() < Spread.code(map.policy()).m()) {
+            ((Machine) disk.node).unplug(disk);
+            pulled.add(disk);
+        }
+    }
+
+    private void bringAllBack() {
+        if (absent != null && !commands.up(absent)) {
+            throw new Violation(Kind.STUCK, absent + " cannot return");
+        }
+        absent = null;
+        pulled.forEach(disk -> ((Machine) disk.node).plugIn(disk));
+        pulled.clear();
+    }
+
+    /// A write that is not reported yet may be on this disk alone.
+    private boolean bears(OwnedDisk disk, int[] cells) {
+        return works(disk) && original.running().stream().map(machine -> machine.mount.chunks())
+                .allMatch(chunks -> chunks.reports().isEmpty() && chunks.settledVersion() == original.term.state.chunks().version())
+                && redundancy.bears(disk, cells, this::works);
+    }
+
+    private void destroy(OwnedDisk disk) {
+        if (bears(disk, new int[disk.cached.length])) {
+            say(() -> disk + " is destroyed");
+            count("dead disks");
+            var machine = (Machine) disk.node;
+            machine.unplug(disk);
+            machine.directory.disks.remove(disk);
+            disk.destroyed = true;
+            await("a dead disk does not go out", () -> device(disk) == null || device(disk).getOut());
+        }
+    }
+
+    private void restoreImage() {
+        if (bears(imaged, image) && DiskStamp.read(imaged.direct(image), FSID).generation() < device(imaged).getGeneration()) {
+            say(() -> imaged + " is replaced by an old image");
+            count("old images");
+            var machine = (Machine) imaged.node;
+            machine.unplug(imaged);
+            List.of(imaged.cached, imaged.durable).forEach(cells -> System.arraycopy(image, 0, cells, 0, image.length));
+            machine.plugIn(imaged);
+            await("an old image does not come in",
+                    () -> device(imaged) == null || (works(imaged) && device(imaged).getOpening() == imaged.opening));
+        }
+    }
+
+    // ---- commands
+
+    private void scrub() {
+        time.sleep(8 * SECOND);
+        var damage = redundancy.damage().stream().filter(bad -> redundancy.isHealable(bad.block())).toList();
+        var chunks = List.copyOf(map.chunks(Role.DATA));
+        var out = map.devices().stream().filter(VolumeDevice::getOut).map(VolumeDevice::getNr).collect(Collectors.toSet());
+        if (damage.isEmpty() || map.areNeeded(out)) {
+            return;
+        }
+        var mount = any(original.running()).mount;
+        var passes = new AtomicInteger(map.devices().size());
+        for (var device : map.devices()) {
+            mount.spawn(() -> {
+                mount.scrubber.scrub(device.getNr());
+                passes.decrementAndGet();
+            });
+        }
+        if (!within(600 * SECOND, () -> passes.get() == 0)) {
+            throw new Violation(Kind.STUCK, "the scrub does not end");
+        }
+        time.sleep(3 * SECOND);
+        for (var bad : redundancy.damage()) {
+            // A chunk that moves meanwhile is left to its verification.
+            if (damage.contains(bad) && chunks.contains(redundancy.chunk(bad.block()))) {
+                throw new Violation(Kind.UNHEALED, "a scrub has not reported " + bad);
+            }
+        }
+        count(out.isEmpty() ? "scrubs" : "degraded scrubs");
+    }
+
+    /// As a real join, it takes a machine that is off for dead.
+    private void join() {
+        var machine = machines.getLast();
+        if (machine.directory != null || original.slots.size() == 1) {
+            return;
+        }
+        IntStream.range(0, oneIn(3) ? 2 : 1).forEach(_ -> install(new OwnedDisk(this, machine, DISK_BYTES)));
+        commands.join(machine, original, false);
+        await("the new machine's disks are not added", () -> machine.disks.stream().allMatch(disk -> device(disk) != null));
+        if (absent != null) {
+            count("joins during an absence");
+            order(ManageCopies.newBuilder().addAllReplaced(map.devices().stream().filter(device -> device.getNodeId().equals(absent.id))
+                    .map(VolumeDevice::getNr).toList()));
+        }
+    }
+
+    private void addDisk(Machine machine) {
+        await("no server is elected", original::serves);
+        var disk = install(new OwnedDisk(this, machine, DISK_BYTES));
+        machine.unplug(disk);
+        commands.addDevice(machine, disk, false);
+        await("a new disk is not added", () -> device(disk) != null);
+    }
+
+    /// Replicas follow the number of machines, so no machine loses its last disk.
+    private void remove(OwnedDisk disk) {
+        if (works(disk) || (disk.destroyed && device(disk) != null && disk.node.isUp())) {
+            if (stayingDisks(disk.node) <= (original.slots.size() == 1 ? 3 : 1) || oneIn(2)) {
+                addDisk((Machine) disk.node);
+            }
+            if (device(disk) != null) {
+                order(ManageCopies.newBuilder().addRemove(device(disk).getNr()));
+            }
+        }
+    }
+
+    private long stayingDisks(Node node) {
+        return map.devices().stream().filter(device -> device.getNodeId().equals(node.id) && !device.getRemoving()).count();
+    }
+
+    private void convert(Code code) {
+        if (map.devices().stream().filter(device -> !device.getRemoving()).count() >= code.width()) {
+            order(ManageCopies.newBuilder().setPolicy(code.applyTo(map.policy().toBuilder())));
+        }
+    }
+
+    private void endTheFaults() {
+        say(() -> "next: the end");
+        bringAllBack();
+        var dead = ownedDisks().stream().filter(disk -> disk.destroyed).toList();
+        dead.forEach(disk -> addDisk((Machine) disk.node));
+        await("a disk does not return", () -> disks.stream().allMatch(disk -> disk.destroyed || device(disk) == null || works(disk)));
+        order(ManageCopies.newBuilder().addAllRemove(dead.stream().map(this::device).filter(Objects::nonNull).map(VolumeDevice::getNr)
+                .toList()));
+        if (!within(600 * SECOND, this::isAtRest)) {
+            throw new Violation(Kind.STUCK, "repair does not end: " + map.devices().stream()
+                    .map(TextFormat.printer().emittingSingleLine(true)::printToString).toList() + map.chunksWithLeavingCopies());
+        }
+    }
+}
