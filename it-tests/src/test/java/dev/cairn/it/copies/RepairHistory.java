@@ -14,13 +14,13 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.planner.Spread;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 
 /// A whole cluster whose faults overlap, with commands between them. Nothing waits for a repair, most clusters have no spare disk, and
 /// each seed plays only some kinds of [Event]. [Redundancy] checks each drop and each overwrite.
@@ -46,7 +46,10 @@ final class RepairHistory extends ClusterHistory {
     RepairHistory(long seed, Omission omission, Consumer<String> log) {
         super(seed, omission, log);
         firstCode = CODES.get(Math.floorMod(seed, CODES.size()));
-        Stream.of(Event.values()).filter(_ -> oneIn(2)).forEach(events::add);
+        int rarity = 2 + random.nextInt(2);
+        for (var event : Event.values()) {
+            events.addAll(Collections.nCopies(oneIn(rarity) ? 1 + random.nextInt(2) : 0, event));
+        }
     }
 
     @Override
@@ -89,6 +92,9 @@ final class RepairHistory extends ClusterHistory {
         imaged = any(ownedDisks());
         image = imaged.durable.clone();
         time.sleep(7 * SECOND);
+        if (oneIn(2)) {
+            play(events.getFirst());
+        }
         for (int left = 5 + random.nextInt(6); left > 0; left--) {
             var event = any(events);
             say(() -> "next: " + event);
@@ -210,6 +216,9 @@ final class RepairHistory extends ClusterHistory {
 
     private void scrub() {
         time.sleep(8 * SECOND);
+        if (redundancy.damage().isEmpty()) {
+            redundancy.rot(any(disks));
+        }
         var damage = redundancy.damage().stream().filter(bad -> redundancy.isHealable(bad.block())).toList();
         var chunks = List.copyOf(map.chunks(Role.DATA));
         var out = map.devices().stream().filter(VolumeDevice::getOut).map(VolumeDevice::getNr).collect(Collectors.toSet());

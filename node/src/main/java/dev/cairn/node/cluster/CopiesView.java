@@ -10,6 +10,7 @@ import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
+import dev.cairn.replication.planner.DropRule;
 import dev.cairn.replication.planner.Spread;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
@@ -186,8 +187,14 @@ public sealed class CopiesView permits PairView {
     }
 
     private List<CopiesReport.Device> out() {
-        return report.getDevicesList().stream().filter(found -> found.getDevice().getOut() && !found.getDevice().getRemoving()
+        return report.getDevicesList().stream().filter(found -> found.getDevice().getOut() && isMissed(found)
                 && (found.getDevice().getOpening() != 0 || secondsOut(found.getDevice()) > ADDED_WITHIN.toSeconds())).toList();
+    }
+
+    /// A device that is being emptied is missed only if repair has ended without replacing its copies.
+    private boolean isMissed(CopiesReport.Device found) {
+        return !found.getDevice().getRemoving() || (!DropRule.isEvicted(found.getDevice()) && found.getPlacedBytes() > 0
+                && report.getRepairBytesLeft() == 0 && unverified().isEmpty());
     }
 
     /// The devices whose last copy job has failed.

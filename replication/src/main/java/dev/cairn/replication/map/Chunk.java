@@ -30,6 +30,11 @@ public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> lea
         return new Chunk(space, blocks, otherCopies, otherLeaving);
     }
 
+    public Chunk without(List<Copy> dropped) {
+        return with(copies.stream().filter(copy -> !dropped.contains(copy)).toList(),
+                leaving.stream().filter(copy -> !dropped.contains(copy)).toList());
+    }
+
     public List<Copy> staying() {
         return leaving.isEmpty() ? copies : copies.stream().filter(copy -> !leaving.contains(copy)).toList();
     }

@@ -5,6 +5,7 @@ import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.Losses;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Function;
 import java.util.function.LongPredicate;
 import java.util.random.RandomGenerator;
 import java.util.stream.IntStream;
@@ -49,6 +50,14 @@ public record Layout(Spread spread, Code code, Width now, Width wanted, int requ
                 && (wanted.perMachine == 1 || Losses.fatal(copies, copy -> spread.drive(copy.device())) >= fatalDisks);
     }
 
+    /// Whether the copies are as safe as the others. Safety beyond that of [#protects] does not count.
+    boolean protectsAsWell(List<Copy> copies, List<Copy> others, int fatalDisks) {
+        Function<Copy, Object> machine = copy -> spread.machine(copy.device());
+        Function<Copy, Object> drive = copy -> spread.drive(copy.device());
+        return Losses.fatal(copies, machine) >= Math.min(Losses.fatal(others, machine), Math.ceilDiv(fatalDisks, wanted.perMachine))
+                && (wanted.perMachine == 1 || Losses.fatal(copies, drive) >= Math.min(Losses.fatal(others, drive), fatalDisks));
+    }
+
     /// Whether the device may take a copy of a chunk that has copies on the others.
     boolean admits(int deviceNr, List<Integer> others) {
         for (int other : others) {
@@ -83,13 +92,19 @@ public record Layout(Spread spread, Code code, Width now, Width wanted, int requ
     }
 
     /// An index that the copies lack. It is drawn by lot, so that each disk gets data and parity alike.
-    int freeIndex(List<Copy> copies, RandomGenerator random) {
+    ///
+    /// @param present an index that these lack too comes first, because it adds protection
+    int freeIndex(List<Copy> copies, List<Copy> present, RandomGenerator random) {
         if (!code.hasParity()) {
             return 0;
         }
-        int[] free = IntStream.range(0, code.width())
-                .filter(index -> copies.stream().noneMatch(copy -> copy.k() == k() && copy.index() == index)).toArray();
-        return free[random.nextInt(free.length)];
+        int[] free = lacking(copies, IntStream.range(0, code.width()));
+        int[] urgent = lacking(present, IntStream.of(free));
+        return urgent.length > 0 ? urgent[random.nextInt(urgent.length)] : free[random.nextInt(free.length)];
+    }
+
+    private int[] lacking(List<Copy> copies, IntStream indexes) {
+        return indexes.filter(index -> copies.stream().noneMatch(copy -> copy.k() == k() && copy.index() == index)).toArray();
     }
 
     /// The longest copy of which all fit into the room, in the room's unit.

@@ -2,30 +2,21 @@ package dev.cairn.replication.planner;
 
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.block.Extent;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
-import dev.cairn.replication.map.Copy;
-import dev.cairn.replication.map.Losses;
 import dev.cairn.replication.planner.Room.Domain;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Comparator;
-import java.util.Deque;
 import java.util.List;
-import java.util.Optional;
 import java.util.TreeMap;
-import java.util.function.Predicate;
-import java.util.stream.Collectors;
 
 /// Plans where chunks lie on owned devices, one step of the map at a time. The same state gives the same step. In this order it
 ///
-/// 1. gives each chunk its copies, the least protected first. When room is lacking, **spare** chunks give up their places: those are
-///    wholly free, and not needed for the share of metadata;
-/// 2. grows the metadata to its share, and moves it to the devices that are preferred for it, both also at the cost of spare chunks;
+/// 1. gives each chunk its copies, the least protected first ([Reconciliation]). When room is lacking, **spare** chunks give up their
+///    places: those are wholly free, and not needed for the share of metadata;
+/// 2. grows the metadata to its share, and moves it to the devices that are preferred for it ([MetadataPlacement]);
 /// 3. converts the chunks that have another code ([Conversion]), or else moves copies to unused room ([Rebalancing]);
 /// 4. makes new chunks of data from the remaining room.
 ///
@@ -56,16 +47,8 @@ public final class Placement {
     private final long gapUnits;
     private final List<Piece> pieces = new ArrayList<>();
     private final Spares spares;
-    private final ChunkMapDelta.Builder change = ChunkMapDelta.newBuilder();
-    /// While a device is out and not yet lost, nobody knows how much room there is. The size of the volume stays as it is then.
-    private final boolean allIn;
-    /// Some chunk of data has another code than the policy's.
-    private final boolean converts;
+    private final ChunkHealth health;
     private StepDraft draft;
-    private Room room;
-    private boolean waitsForRoom;
-    private boolean lacksRoom;
-    private boolean defersRebuild;
 
     private Placement(ChunkMap map, SpacePools pools, Spread spread, long gapUnits) {
         this.gapUnits = gapUnits;
@@ -73,12 +56,11 @@ public final class Placement {
         this.pools = pools;
         this.spread = spread;
         chunkUnits = spread.chunkBytes() / Room.UNIT_BYTES;
-        allIn = spread.usable().stream().noneMatch(VolumeDevice::getOut);
         for (var space : Role.values()) {
             map.chunks(space).forEach(this::cut);
         }
-        converts = map.chunks(Role.DATA).stream().anyMatch(chunk -> chunk.hasOtherCodeThan(spread.layout(Role.DATA).k()));
-        spares = new Spares(pieces, pools, this::isRegular);
+        health = new ChunkHealth(map, spread);
+        spares = new Spares(pieces, pools, health::isRegular);
         spares.mark(metadataBlocksWanted(pools, spread));
     }
 
@@ -97,7 +79,7 @@ public final class Placement {
 
     /// Whether the free blocks lie so scattered that a round would get next to no room.
     private boolean conversionNeedsGaps() {
-        if (!converts || gapUnits == 1 || pieces.size() >= PIECES_MAX || !mayConvert()) {
+        if (!health.converts || gapUnits == 1 || pieces.size() >= PIECES_MAX || !mayConvert()) {
             return false;
         }
         var layout = spread.layout(Role.DATA);
@@ -110,7 +92,7 @@ public final class Placement {
     }
 
     private boolean mayConvert() {
-        return allIn && spread.layout(Role.DATA).isComplete() && shortfallBytes() == 0;
+        return spread.isAllIn() && spread.layout(Role.DATA).isComplete() && shortfallBytes() == 0;
     }
 
     private long freeDataBytes() {
@@ -208,87 +190,63 @@ public final class Placement {
         return Math.max(shareBytes / Role.METADATA.blockBytes(), 3 * pools.metadataUsedBlocks());
     }
 
-    /// Whether the piece is for data, and has a copy on a lost device that may return, and none on one that an operator removes.
-    private boolean awaitsReturn(Piece piece) {
-        var copies = piece.chunk.copies();
-        return piece.chunk.space() == Role.DATA && copies.stream().anyMatch(this::isLost)
-                && copies.stream().noneMatch(copy -> leavesMap(map.device(copy.device())));
-    }
-
-    /// The copies that the piece goes without for now: one, or all those of a machine that is off. What was written since a device went
-    /// out is not deferred, because the device has no copy of it to bring back.
-    private int deferredCopies(Piece piece) {
-        if (!defersRebuild || piece.free || !awaitsReturn(piece)) {
-            return 0;
-        }
-        var byMachine = piece.chunk.copies().stream().filter(copy -> isLost(copy) && !map.missesAny(copy, piece.chunk.blocks()))
-                .collect(Collectors.groupingBy(copy -> spread.machine(copy.device())));
-        return byMachine.entrySet().stream().mapToInt(lost -> piece.chunk.hasFragments()
-                && spread.usable().stream().noneMatch(device -> device.getNodeId().equals(lost.getKey())) ? lost.getValue().size() : 1)
-                .max().orElse(0);
-    }
-
-    private boolean isLost(Copy copy) {
-        return spread.isLost(map.device(copy.device()));
-    }
-
     private Step step() {
         long rebuildShortfallBytes = 0;
-        if (pieces.stream().anyMatch(this::awaitsReturn)) {
+        boolean defersRebuild = false;
+        if (pieces.stream().anyMatch(piece -> health.awaitsReturn(piece.chunk))) {
             defersRebuild = shortfallBytes() > 0;
             rebuildShortfallBytes = shortfallBytes(neededBytes(Role.DATA) + spares.reserveForWriters(spread.dataCapacityBytes()));
         }
         draft = new StepDraft(map, pools, spread);
-        room = draft.room;
         removeEmptyDevices();
         // On a full volume a further replica of metadata would take the room with which the conversion makes more.
-        boolean scarce = converts && mayConvert() && freeDataBytes() < 4 * neededBytes(Role.METADATA);
-        var irregular = pieces.stream().filter(piece -> !isRegular(piece.chunk) && !(scarce && isMirroredMetadata(piece.chunk))).toList();
-        spares.enqueue(room);
-        var queue = new ArrayDeque<Piece>();
-        irregular.stream().collect(Collectors.groupingBy(this::rank, TreeMap::new, Collectors.toList())).values().forEach(queue::addAll);
-        while (!queue.isEmpty() && !draft.isFull()) {
-            mend(queue.removeFirst(), queue);
-        }
+        boolean scarce = health.converts && mayConvert() && freeDataBytes() < 4 * neededBytes(Role.METADATA);
+        var irregular = pieces.stream().filter(piece -> !health.isRegular(piece.chunk) && !(scarce && isMirroredMetadata(piece.chunk)))
+                .toList();
+        spares.enqueue(draft.room);
+        var reconciliation = new Reconciliation(draft, health, spares, defersRebuild);
+        reconciliation.reconcile(irregular);
+        boolean lacksRoom = reconciliation.lacksRoom;
         long metadataEnd = pools.end(Role.METADATA);
-        if (allIn && !waitsForRoom) {
-            metadataEnd = growMetadata(scarce ? 3 * pools.metadataUsedBlocks() : metadataBlocksWanted(pools, spread));
-            gatherMetadata();
+        if (spread.isAllIn() && !draft.waitsForRoom) {
+            var metadata = new MetadataPlacement(draft, spares);
+            metadataEnd = metadata.grow(pools, scarce ? 3 * pools.metadataUsedBlocks() : metadataBlocksWanted(pools, spread));
+            metadata.gather(pieces, health::isRegular);
         }
-        var conversionWait = placeData();
+        var conversionWait = placeData(lacksRoom);
         for (var piece : draft.changed) {
-            change.addChunks(piece.chunk.toMessage());
+            draft.change.addChunks(piece.chunk.toMessage());
             if (!piece.free) {
-                piece.added.forEach(copy -> change.addMissed(ChunkMap.message(copy, List.of(piece.chunk.blocks()))));
+                piece.added.forEach(copy -> draft.change.addMissed(ChunkMap.message(copy, List.of(piece.chunk.blocks()))));
             }
         }
         markUnverified();
-        boolean unfinished = lacksRoom || converts || map.devices().stream().anyMatch(Placement::leavesMap)
+        boolean unfinished = lacksRoom || health.converts || map.devices().stream().anyMatch(ChunkHealth::leavesMap)
                 || irregular.stream().anyMatch(piece -> piece.chunk.copies().size() > spread.copies(piece.chunk.space()));
-        return new Step(change.build(), metadataEnd, draft.dataAddresses.end, unfinished, lacksRoom,
-                lacksRoom ? rebuildShortfallBytes : 0, converts ? conversionWait : CopiesReport.ConversionWait.FOR_NOTHING);
+        return new Step(draft.change.build(), metadataEnd, draft.dataAddresses.end, unfinished, lacksRoom,
+                lacksRoom ? rebuildShortfallBytes : 0, health.converts ? conversionWait : CopiesReport.ConversionWait.FOR_NOTHING);
     }
 
     private boolean isMirroredMetadata(Chunk chunk) {
-        return chunk.space() == Role.METADATA && chunk.leaving().isEmpty() && best(chunk, layout(chunk)).size() == chunk.copies().size()
-                && chunk.copies().size() >= Spread.METADATA_COPIES_MIN;
+        return chunk.space() == Role.METADATA && chunk.leaving().isEmpty() && chunk.copies().size() >= Spread.METADATA_COPIES_MIN
+                && health.best(chunk, draft.room).size() == chunk.copies().size();
     }
 
     /// Gives the remaining room to a conversion, or to new chunks.
-    private CopiesReport.ConversionWait placeData() {
-        if (!allIn || !spread.layout(Role.DATA).isComplete()) {
+    private CopiesReport.ConversionWait placeData(boolean lacksRoom) {
+        if (!spread.isAllIn() || !spread.layout(Role.DATA).isComplete()) {
             return CopiesReport.ConversionWait.FOR_DEVICES;
         }
-        if (waitsForRoom) {
+        if (draft.waitsForRoom) {
             return CopiesReport.ConversionWait.FOR_NOTHING;
         }
-        if (!converts || lacksRoom || !mayConvert()) {
-            Rebalancing.forGrowth(draft).moveChunks(pieces, this::isRegular);
+        if (!health.converts || lacksRoom || !mayConvert()) {
+            Rebalancing.forGrowth(draft).moveChunks(pieces, health::isRegular);
             draft.growData(Domain::projectedUnits);
-        } else if (new Conversion(draft, pieces, this::isRegular).advance(freeDataBytes())) {
+        } else if (new Conversion(draft, pieces, health::isRegular).advance(freeDataBytes())) {
             return CopiesReport.ConversionWait.FOR_NOTHING;
         }
-        Rebalancing.evenOutMetadata(draft, pieces, pools.policy().metadataBlocks() * Role.METADATA.blockBytes(), this::isRegular);
+        Rebalancing.evenOutMetadata(draft, pieces, pools.policy().metadataBlocks() * Role.METADATA.blockBytes(), health::isRegular);
         return CopiesReport.ConversionWait.FOR_ROOM;
     }
 
@@ -306,240 +264,14 @@ public final class Placement {
                 }
             }
         }
-        change.addAllDevices(marked.values());
-    }
-
-    /// The record of a replaced machine's device stays, so that the device is known if it returns.
-    private static boolean leavesMap(VolumeDevice device) {
-        return device.getRemoving() && !device.getReplaced();
+        draft.change.addAllDevices(marked.values());
     }
 
     private void removeEmptyDevices() {
         for (var device : map.devices()) {
-            if (leavesMap(device) && pieces.stream().noneMatch(piece -> piece.chunk.isOn(device.getNr()))) {
-                change.addRemovedDevices(device.getNr());
+            if (ChunkHealth.leavesMap(device) && pieces.stream().noneMatch(piece -> piece.chunk.isOn(device.getNr()))) {
+                draft.change.addRemovedDevices(device.getNr());
             }
         }
-    }
-
-    // ---- copies
-
-    private boolean mayStay(Copy copy, Chunk chunk) {
-        return spread.isUsable(copy) && !map.isInJournalArea(copy, chunk);
-    }
-
-    /// The layout of the code that the chunk keeps. A conversion that has begun is taken back if the new code cannot get all its copies.
-    private Layout layout(Chunk chunk) {
-        var wanted = spread.layout(chunk.space());
-        if (!converts || (wanted.isComplete() && chunk.copies().stream().anyMatch(copy -> copy.k() == wanted.k()))) {
-            return wanted;
-        }
-        return chunk.copies().stream().filter(copy -> copy.k() != wanted.k())
-                .min(Comparator.<Copy, Boolean>comparing(chunk.leaving()::contains).thenComparingLong(copy -> -heldBlocks(copy, chunk)))
-                .map(copy -> spread.layout(chunk.space(), copy.k())).orElse(wanted);
-    }
-
-    private long heldBlocks(Copy copy, Chunk chunk) {
-        return Extent.blocks(map.held(copy, chunk.blocks()));
-    }
-
-    private boolean isRegular(Chunk chunk) {
-        var copies = chunk.copies();
-        var layout = layout(chunk);
-        return chunk.leaving().isEmpty() && copies.size() == layout.copies() && copies.stream().allMatch(copy -> mayStay(copy, chunk))
-                && layout.select(copies).size() == copies.size();
-    }
-
-    /// The writers' reserve, then chunks in use by the losses that would destroy them, then spare data, then spare metadata.
-    private int rank(Piece piece) {
-        if (piece.reserved) {
-            return -1;
-        }
-        if (piece.spare) {
-            return piece.chunk.space() == Role.DATA ? Integer.MAX_VALUE - 1 : Integer.MAX_VALUE;
-        }
-        return Losses.fatal(piece.chunk.copies().stream().filter(map::isIn).toList(), copy -> spread.domain(copy.device()));
-    }
-
-    /// The copies that a chunk keeps. So a device that returns keeps its copy if that misses less than the one which was to replace it.
-    private List<Copy> best(Chunk chunk, Layout layout) {
-        var able = chunk.copies().stream().filter(copy -> mayStay(copy, chunk)).toList();
-        // A fragment without a twin comes first, or its machine might keep two others and that index would have to be rebuilt.
-        return layout.select(able.stream()
-                .sorted(Comparator.<Copy, Boolean>comparing(chunk.leaving()::contains)
-                        .thenComparingLong(copy -> able.stream().filter(copy::hasSameBytesAs).count())
-                        .thenComparing(copy -> !map.isIn(copy)).thenComparingLong(copy -> -heldBlocks(copy, chunk))
-                        .thenComparingLong(copy -> -room.domain(copy).projectedUnits()).thenComparingInt(copy -> spread.lot(copy, chunk)))
-                .toList());
-    }
-
-    /// Adds the copies that the piece lacks, and lets the others go. What does not fit into one place is split off into the queue.
-    private void mend(Piece piece, Deque<Piece> queue) {
-        if (piece.chunk.copies().isEmpty()) {
-            return;
-        }
-        var layout = layout(piece.chunk);
-        var kept = best(piece.chunk, layout);
-        piece.rebuilt = !piece.free && piece.chunk.copies().stream().anyMatch(this::isLost);
-        boolean waits = false;
-        // If the other machines are full, writers have only such pieces, so these keep their places even with too few copies.
-        boolean mayGo = piece.spare && !((piece.reserved || defersRebuild) && awaitsReturn(piece) && Copy.areDecodable(kept));
-        int wanted = layout.copies() - deferredCopies(piece);
-        while (kept.size() < wanted) {
-            var taken = kept.stream().map(Copy::device).toList();
-            long units = Room.units(piece.chunk, layout.k());
-            var domain = room.domains().stream().filter(one -> one.freeUnits > 0 && layout.admits(one.nr(), taken)).max(
-                    Comparator.<Domain>comparingInt(one -> -layout.neighbours(one.nr(), taken)).thenComparingLong(Domain::projectedUnits));
-            if (domain.isEmpty()) {
-                waits = !allIn || (!mayGo && reclaim(layout, taken, units, other -> mayDisplace(piece, other)).isPresent());
-                break;
-            }
-            var device = room.deviceIn(domain.get(), units, taken);
-            draft.shorten(piece, layout.k(), device.free().longestRun()).ifPresent(queue::addFirst);
-            kept.add(draft.addCopy(piece, device, layout.k(), layout.freeIndex(kept, draft.random)));
-        }
-        boolean enough = kept.size() == layout.copies() || (!waits && kept.size() >= layout.required());
-        lacksRoom |= !enough && !waits && !piece.spare;
-        if (piece.free && enough
-                && Copy.areDecodable(kept.stream().filter(copy -> map.isIn(copy) && !map.missesAny(copy, piece.chunk.blocks())).toList())) {
-            draft.set(piece, piece.chunk.copies().stream().filter(kept::contains).toList(), List.of());
-        } else if (mayGo && !enough && !waits) {
-            draft.unplace(piece);
-        } else {
-            abandon(piece);
-            draft.set(piece, piece.chunk.copies(), leaving(piece, layout, kept, enough));
-        }
-    }
-
-    private boolean mayDisplace(Piece piece, Piece spare) {
-        return piece.spare ? !isRegular(spare.chunk) : !spare.reserved || !awaitsReturn(piece);
-    }
-
-    /// A lost copy stays until it has been replaced in full, because its device may return. One that an operator has removed does not.
-    private List<Copy> leaving(Piece piece, Layout layout, List<Copy> kept, boolean enough) {
-        var others = piece.chunk.copies().stream().filter(copy -> !kept.contains(copy)).toList();
-        Predicate<Copy> lost = this::isLost;
-        Predicate<Copy> removed = copy -> map.device(copy.device()).getRemoving();
-        if (!enough) {
-            var dead = others.stream().filter(lost.and(copy -> leavesMap(map.device(copy.device())))).toList();
-            return Copy.areDecodable(piece.chunk.copies().stream().filter(copy -> !dead.contains(copy)).toList()) ? dead : List.of();
-        }
-        boolean replaced = piece.added.isEmpty() && layout.protects(kept, layout.fatalDisks())
-                && kept.stream().noneMatch(copy -> map.missesAny(copy, piece.chunk.blocks()));
-        // Nothing is dropped while a copy that stays is out.
-        return replaced || !others.stream().allMatch(lost.and(removed.negate())) ? others : List.of();
-    }
-
-    /// Drops the copies that an operator has given up by force. Other copies are declared to hold what only those had, so that readers
-    /// get a checksum error instead of waiting for ever.
-    private void abandon(Piece piece) {
-        var blocks = piece.chunk.blocks();
-        var rest = piece.chunk.copies().stream().filter(copy -> map.isIn(copy) || !map.device(copy.device()).getAbandoned()).toList();
-        if (!Copy.areDecodable(rest) || rest.size() == piece.chunk.copies().size()) {
-            return;
-        }
-        var orphans = map.heldByAny(rest.stream().filter(copy -> !piece.added.contains(copy)).toList(), blocks).outside(blocks);
-        for (int i = 0; !orphans.isEmpty() && i < rest.size(); i++) {
-            var copy = rest.get(i);
-            // A missing fragment may still be right, as that of an old image. Only the checksum can choose among them.
-            if (!Copy.areDecodable(rest.subList(0, i)) || (copy.isFragment() && map.isIn(copy) && !piece.added.contains(copy))) {
-                change.addCleared(ChunkMap.message(copy, orphans));
-            }
-        }
-        draft.set(piece, rest, List.of());
-    }
-
-    /// Has spare chunks give up their places in one of the other domains, for the next step.
-    ///
-    /// @return that domain; empty when there are none
-    private Optional<Domain> reclaim(Layout layout, List<Integer> taken, long units, Predicate<Piece> allowed) {
-        var found = room.domains().stream().filter(domain -> layout.admits(domain.nr(), taken) && spares.canReclaim(domain, allowed))
-                .max(Comparator.<Domain>comparingLong(domain -> domain.droppedUnits).thenComparingInt(domain -> spares.in(domain).size()));
-        found.ifPresent(domain -> {
-            while (domain.droppedUnits < units && spares.has(domain, allowed)) {
-                draft.unplace(spares.in(domain).removeFirst());
-            }
-            domain.droppedUnits = Math.max(0, domain.droppedUnits - units);
-            waitsForRoom = true;
-        });
-        return found;
-    }
-
-    // ---- growth
-
-    /// @return the new end of the space
-    private long growMetadata(long blocksWanted) {
-        var addresses = new Addresses(pools, Role.METADATA);
-        long lacking = blocksWanted - pools.policy().metadataBlocks();
-        boolean grows = true;
-        while (grows && addresses.givenBlocks < lacking && !draft.isFull()) {
-            grows = draft.addChunk(addresses, Domain::projectedUnits, 1);
-        }
-        var layout = spread.layout(Role.METADATA);
-        for (long left = lacking - addresses.givenBlocks; left > 0 && !draft.isFull(); left -= chunkUnits) {
-            var taken = apart(layout, domain -> !layout.doubles() && domain.freeUnits > 0);
-            // A place that is given up in vain would go to data again, and so on for ever.
-            var able = apart(layout, domain -> taken.contains(domain.nr()) || spares.canReclaim(domain, _ -> true));
-            if (able.size() < (layout.doubles() ? 1 : layout.required())) {
-                break;
-            }
-            for (int i = taken.size(); i < layout.required(); i++) {
-                reclaim(layout, taken, chunkUnits, _ -> true).ifPresent(domain -> taken.add(domain.nr()));
-            }
-        }
-        return addresses.end;
-    }
-
-    /// A device of as many of these domains as one chunk could lie in.
-    private List<Integer> apart(Layout layout, Predicate<Domain> which) {
-        var numbers = new ArrayList<Integer>();
-        for (var domain : room.domains()) {
-            if (which.test(domain) && layout.admits(domain.nr(), numbers)) {
-                numbers.add(domain.nr());
-            }
-        }
-        return numbers;
-    }
-
-    // ---- moves
-
-    /// Moves copies of metadata within their machines, those in use first.
-    private void gatherMetadata() {
-        var preferred = spread.usable().stream().filter(device -> Spread.isForMetadata(device, map.devices(), map.policy()))
-                .map(VolumeDevice::getNr).filter(nr -> room.device(nr) != null).toList();
-        for (int nr : spread.layout(Role.METADATA).doubles() ? List.<Integer>of() : preferred) {
-            long lackingUnits = 0;
-            for (var piece : pieces.stream().filter(one -> one.chunk.space() == Role.METADATA && !one.changed && isRegular(one.chunk))
-                    .sorted(Comparator.comparing(one -> one.free)).toList()) {
-                var source = piece.chunk.copies().stream()
-                        .filter(copy -> !preferred.contains(copy.device()) && mayMove(piece.chunk, copy, nr)).findFirst();
-                if (source.isPresent() && !draft.isFull()) {
-                    lackingUnits += moveWhatFits(piece, source.get(), room.device(nr));
-                }
-            }
-            for (var piece : pieces.reversed()) {
-                if (lackingUnits > 0 && piece.spare && !piece.changed && piece.chunk.space() == Role.DATA && piece.chunk.isOn(nr)
-                        && !draft.isFull()) {
-                    lackingUnits -= Room.units(piece.chunk, piece.chunk.widestK());
-                    draft.unplace(piece);
-                    waitsForRoom = true;
-                }
-            }
-        }
-    }
-
-    private boolean mayMove(Chunk chunk, Copy source, int toNr) {
-        return spread.machine(source.device()).equals(spread.machine(toNr)) && draft.mayMove(chunk, source, toNr);
-    }
-
-    /// @return the units that the device has no room for
-    private long moveWhatFits(Piece piece, Copy source, Room.Device to) {
-        if (to.free().isEmpty()) {
-            return Room.units(piece.chunk, source.k());
-        }
-        // The next step moves the rest, and data must not take its room.
-        waitsForRoom |= draft.shorten(piece, source.k(), to.free().longestRun()).isPresent();
-        draft.moveCopy(piece, source, to);
-        return 0;
     }
 }

@@ -111,9 +111,7 @@ public final class Protection {
 
     /// A chunk that is being converted needs the protection of either code.
     private boolean areEnough(Chunk chunk, List<Copy> copies) {
-        int fatalMax = chunk.space() == Role.METADATA && map.policy().getMetadataCopies() == 0 ? Spread.replicasMin(map.policy())
-                : Integer.MAX_VALUE;
-        return chunk.copies().stream().map(copy -> spread.layout(chunk.space(), copy.k()))
-                .anyMatch(layout -> layout.protects(copies, Math.min(fatalMax, layout.fatalDisks())));
+        return chunk.copies().stream().map(Copy::k)
+                .anyMatch(k -> spread.layout(chunk.space(), k).protects(copies, spread.fatalDisksRequired(chunk.space(), k)));
     }
 }

@@ -11,6 +11,7 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -78,6 +79,22 @@ final class Spares {
         Stream.concat(byRegularity.getOrDefault(false, List.of()).stream(), byRegularity.getOrDefault(true, List.of()).stream())
                 .sorted(Comparator.comparing(piece -> piece.reserved)).forEach(piece -> piece.chunk.copies()
                         .forEach(copy -> in(room.domain(copy)).add(piece)));
+    }
+
+    /// Has spare chunks give up their places in one of the other domains, for the next step.
+    ///
+    /// @return that domain; empty when there are none
+    Optional<Domain> reclaim(StepDraft draft, Layout layout, List<Integer> taken, long units, Predicate<Piece> allowed) {
+        var found = draft.room.domains().stream().filter(domain -> layout.admits(domain.nr(), taken) && canReclaim(domain, allowed))
+                .max(Comparator.<Domain>comparingLong(domain -> domain.droppedUnits).thenComparingInt(domain -> in(domain).size()));
+        found.ifPresent(domain -> {
+            while (domain.droppedUnits < units && has(domain, allowed)) {
+                draft.unplace(in(domain).removeFirst());
+            }
+            domain.droppedUnits = Math.max(0, domain.droppedUnits - units);
+            draft.waitsForRoom = true;
+        });
+        return found;
     }
 
     boolean canReclaim(Domain domain, Predicate<Piece> allowed) {

@@ -33,7 +33,7 @@ public final class Spread {
     private static final long REPAIR_BYTES_PER_SECOND_AND_DEVICE = 200 << 20;
 
     private final CopyPolicy policy;
-    private final long unixSeconds;
+    final long unixSeconds;
     private final Map<Integer, VolumeDevice> usable = new TreeMap<>();
     private final Map<Integer, String> machines = new HashMap<>();
     private final Map<Integer, String> drives = new HashMap<>();
@@ -133,6 +133,17 @@ public final class Spread {
 
     Collection<VolumeDevice> usable() {
         return usable.values();
+    }
+
+    /// While a device is out and not yet lost, nobody knows how much room there is. The size of the volume stays as it is then.
+    boolean isAllIn() {
+        return usable.values().stream().noneMatch(VolumeDevice::getOut);
+    }
+
+    /// As [Layout#fatalDisks], without the replicas of metadata that the default makes only where there is room.
+    int fatalDisksRequired(Role space, int k) {
+        int wanted = layout(space, k).fatalDisks();
+        return space == Role.METADATA && policy.getMetadataCopies() == 0 ? Math.min(wanted, replicasMin(policy)) : wanted;
     }
 
     String machine(int deviceNr) {

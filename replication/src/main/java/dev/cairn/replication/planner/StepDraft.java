@@ -2,6 +2,7 @@ package dev.cairn.replication.planner;
 
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
@@ -10,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Random;
+import java.util.function.Predicate;
 import java.util.function.ToLongFunction;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
@@ -27,10 +29,15 @@ final class StepDraft {
     final long chunkUnits;
     final Addresses dataAddresses;
     final List<Piece> changed = new ArrayList<>();
+    final ChunkMapDelta.Builder change = ChunkMapDelta.newBuilder();
+    /// Places were given up for the next step, so this one hands out no further room.
+    boolean waitsForRoom;
+    private final DropRule drops;
 
     StepDraft(ChunkMap map, SpacePools pools, Spread spread) {
         this.map = map;
         this.spread = spread;
+        drops = new DropRule(map, spread.unixSeconds);
         random = new Random(map.version());
         room = new Room(map, spread, random);
         chunkUnits = spread.chunkBytes() / Room.UNIT_BYTES;
@@ -41,7 +48,7 @@ final class StepDraft {
         return changed.size() >= CHUNKS_MAX;
     }
 
-    void set(Piece piece, List<Copy> copies, List<Copy> leaving) {
+    private void set(Piece piece, List<Copy> copies, List<Copy> leaving) {
         var after = piece.chunk.with(copies, leaving);
         if (!after.equals(piece.chunk)) {
             room.changed(piece.chunk, after);
@@ -52,7 +59,7 @@ final class StepDraft {
 
     /// A free piece gives up its places.
     void unplace(Piece piece) {
-        set(piece, List.of(), List.of());
+        retire(piece, piece.chunk.copies());
     }
 
     private void touch(Piece piece) {
@@ -70,7 +77,7 @@ final class StepDraft {
     }
 
     void addCopies(Piece piece, Layout layout, List<Room.Device> devices) {
-        devices.forEach(device -> addCopy(piece, device, layout.k(), layout.freeIndex(piece.chunk.copies(), random)));
+        devices.forEach(device -> addCopy(piece, device, layout.k(), layout.freeIndex(piece.chunk.copies(), List.of(), random)));
     }
 
     /// The copies of a free piece go at once, and the others when those that stay are complete.
@@ -78,8 +85,37 @@ final class StepDraft {
         if (piece.free) {
             set(piece, piece.chunk.copies().stream().filter(copy -> !copies.contains(copy)).toList(), List.of());
         } else {
-            set(piece, piece.chunk.copies(), copies);
+            markLeaving(piece, copies);
         }
+    }
+
+    /// Of the copies, those leave that the [DropRule] can do without. A former code leaves whole, since repair cannot fill a part of
+    /// it. The rule still holds its drop back.
+    void markLeaving(Piece piece, List<Copy> copies) {
+        var chunk = piece.chunk;
+        var dispensable = drops.dispensable(chunk, copies);
+        var others = chunk.copies().stream().filter(copy -> !copies.contains(copy)).toList();
+        set(piece, chunk.copies(), copies.stream().filter(copy -> dispensable.contains(copy)
+                || (Copy.areDecodable(others) && others.stream().noneMatch(other -> other.k() == copy.k()))).toList());
+    }
+
+    /// Drops the copies that an operator has given up by force. Other copies are declared to hold what only those had, so that readers
+    /// get a checksum error instead of waiting for ever.
+    void abandon(Piece piece) {
+        var blocks = piece.chunk.blocks();
+        var rest = piece.chunk.copies().stream().filter(Predicate.not(drops.abandoned(piece.chunk)::contains)).toList();
+        if (!Copy.areDecodable(rest) || rest.size() == piece.chunk.copies().size()) {
+            return;
+        }
+        var orphans = map.heldByAny(rest.stream().filter(copy -> !piece.added.contains(copy)).toList(), blocks).outside(blocks);
+        for (int i = 0; !orphans.isEmpty() && i < rest.size(); i++) {
+            var copy = rest.get(i);
+            // A missing fragment may still be right, as that of an old image. Only the checksum can choose among them.
+            if (!Copy.areDecodable(rest.subList(0, i)) || (copy.isFragment() && map.isIn(copy) && !piece.added.contains(copy))) {
+                change.addCleared(ChunkMap.message(copy, orphans));
+            }
+        }
+        set(piece, rest, List.of());
     }
 
     void moveCopy(Piece piece, Copy source, Room.Device to) {

@@ -444,18 +444,19 @@ final class CopyDesk {
 
     // ---- drops
 
-    /// Drops the leaving copies of each chunk whose other copies are in and complete, and have been so since a settled version. A write
-    /// under an earlier version may be on the leaving copy alone. They have to be verified, too: the leaving one may be the good one.
+    /// Drops the leaving copies that the [DropRule] approves.
     void dropLeaving(DecisionDraft draft, VerificationDesk verification) {
-        var map = maps.map();
+        if (maps.map().chunksWithLeavingCopies().isEmpty()) {
+            return;
+        }
         long settled = maps.settledVersion();
         var change = ChunkMapDelta.newBuilder();
-        for (var chunk : map.chunksWithLeavingCopies()) {
-            if (Copy.areDecodable(chunk.staying()) && chunk.staying().stream().allMatch(
-                    copy -> map.isIn(copy) && !map.missesAny(copy, chunk.blocks()) && maps.unchangedSince(copy) <= settled)
-                    && verification.awaitedBy(chunk).isEmpty()) {
+        var rule = verification.dropRule();
+        for (var chunk : maps.map().chunksWithLeavingCopies()) {
+            var dropped = rule.approved(chunk, copy -> maps.unchangedSince(copy) <= settled, verification.isPossible());
+            if (!dropped.isEmpty()) {
                 verification.dropping(draft, chunk);
-                change.addChunks(chunk.with(chunk.staying(), List.of()).toMessage());
+                change.addChunks(chunk.without(dropped).toMessage());
             }
         }
         if (change.getChunksCount() > 0) {

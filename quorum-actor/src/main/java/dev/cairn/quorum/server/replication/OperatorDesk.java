@@ -18,6 +18,7 @@ import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.planner.DropRule;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Spread;
 import java.util.List;
@@ -235,7 +236,8 @@ public final class OperatorDesk {
             throw unknown(nr);
         }
         if (device != null) {
-            var removed = (device.getOut() ? lost(device) : device).toBuilder().setRemoving(true).clearReplaced();
+            var removed = (device.getOut() ? lost(device) : device).toBuilder().setRemoving(true).clearReplaced()
+                    .setEvicted(DropRule.isEvicted(device) || force || device.getOut());
             devices.put(nr, removed.setAbandoned(device.getAbandoned() || (force && device.getOut())).build());
         }
     }
@@ -245,7 +247,7 @@ public final class OperatorDesk {
         if (device == null) {
             throw unknown(nr);
         }
-        devices.put(nr, device.toBuilder().clearRemoving().clearAbandoned().clearReplaced().build());
+        devices.put(nr, device.toBuilder().clearRemoving().clearAbandoned().clearEvicted().clearReplaced().build());
     }
 
     /// The planner never takes a move back, so a copy that stayed marked as leaving would move away, and later back.
@@ -310,7 +312,7 @@ public final class OperatorDesk {
         return shortfallBytes;
     }
 
-    /// Such a removal would stand still while the other device is out, and drop a good copy once that device counts as lost.
+    /// Such a removal would stand still while the other device is out.
     private void requireWorkingDomains(Spread after) throws Refusal {
         var before = new Spread(maps.map().devices(), maps.map().policy(), unixSeconds.getAsLong());
         if (after.workingDomains() < Math.min(before.workingDomains(), after.domainsWanted(Role.DATA))) {

@@ -7,12 +7,10 @@ import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
-import dev.cairn.replication.map.Copy;
-import dev.cairn.replication.planner.Spread;
+import dev.cairn.replication.planner.DropRule;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -67,22 +65,14 @@ final class VerificationDesk {
         return awaiting.contains(deviceNr);
     }
 
-    /// The devices that have to be verified before the chunk's leaving copies go. A dead device that is being removed can heal nothing,
-    /// so its copies wait for none.
-    List<Integer> awaitedBy(Chunk chunk) {
-        var map = maps.map();
-        var spread = new Spread(List.of(), map.policy(), unixSeconds.getAsLong());
-        if (chunk.leaving().stream().map(copy -> map.device(copy.device())).allMatch(one -> one.getRemoving() && spread.isLost(one))
-                || !isPossible()) {
-            return List.of();
-        }
-        return chunk.staying().stream().map(Copy::device).filter(nr -> !map.device(nr).getVerified()).toList();
+    DropRule dropRule() {
+        return new DropRule(maps.map(), unixSeconds.getAsLong());
     }
 
     /// To be called for a chunk whose leaving copies go. What they have not waited for is verified afterwards.
     void dropping(DecisionDraft draft, Chunk chunk) {
         chunk.staying().stream().map(copy -> maps.map().device(copy.device()))
-                .filter(device -> !device.getVerified() && !device.getVerifyAll())
+                .filter(device -> !device.getOut() && !device.getVerified() && !device.getVerifyAll())
                 .forEach(device -> maps.change(draft, ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(device, true))));
     }
 
@@ -90,7 +80,9 @@ final class VerificationDesk {
         var map = maps.map();
         able.keySet().retainAll(state.mounts().keySet());
         awaiting = new HashSet<>();
-        map.chunksWithLeavingCopies().forEach(chunk -> awaiting.addAll(awaitedBy(chunk)));
+        if (isPossible() && !map.chunksWithLeavingCopies().isEmpty()) {
+            map.chunksWithLeavingCopies().stream().map(dropRule()::unverified).forEach(awaiting::addAll);
+        }
         map.devices().stream().filter(device -> device.getVerifyAll() && isPossible()).forEach(device -> awaiting.add(device.getNr()));
         // Repair comes first, and a pass beside it would make the disks seek.
         boolean mayBegin = !awaiting.isEmpty() && !copies.hasWork();

@@ -1,0 +1,113 @@
+package dev.cairn.replication.planner;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Copy;
+import java.util.Comparator;
+import java.util.List;
+import org.jspecify.annotations.NullMarked;
+
+/// Classifies chunks by the places of their copies. Filling the copies is the business of repair.
+@NullMarked
+final class ChunkHealth {
+    /// The first state that applies counts.
+    enum State {
+        /// The copies on devices that are not lost give no block back.
+        UNREADABLE,
+        /// They give less protection than the policy wants.
+        DEGRADED,
+        /// They give that protection, but some have to move.
+        MISPLACED,
+        /// The chunk has all its copies in good places, and further ones.
+        SURPLUS,
+        HEALTHY
+    }
+
+    /// Some chunk of data has another code than the policy's.
+    final boolean converts;
+    private final ChunkMap map;
+    private final Spread spread;
+
+    ChunkHealth(ChunkMap map, Spread spread) {
+        this.map = map;
+        this.spread = spread;
+        converts = map.chunks(Role.DATA).stream().anyMatch(chunk -> chunk.hasOtherCodeThan(spread.layout(Role.DATA).k()));
+    }
+
+    /// @param kept the chunk's [best][#best] copies
+    State state(Chunk chunk, List<Copy> kept) {
+        var layout = layout(chunk);
+        var present = present(chunk);
+        if (!Copy.areDecodable(present)) {
+            return State.UNREADABLE;
+        }
+        if (!layout.protects(present, layout.fatalDisks())) {
+            return State.DEGRADED;
+        }
+        if (kept.size() < layout.copies()) {
+            return State.MISPLACED;
+        }
+        return kept.size() < chunk.copies().size() || !chunk.leaving().isEmpty() ? State.SURPLUS : State.HEALTHY;
+    }
+
+    List<Copy> present(Chunk chunk) {
+        return chunk.copies().stream().filter(copy -> !isLost(copy)).toList();
+    }
+
+    boolean isLost(Copy copy) {
+        return spread.isLost(map.device(copy.device()));
+    }
+
+    /// Whether the chunk is for data, and has a copy on a lost device that may return, and none on one that an operator removes.
+    boolean awaitsReturn(Chunk chunk) {
+        return chunk.space() == Role.DATA && chunk.copies().stream().anyMatch(this::isLost)
+                && chunk.copies().stream().noneMatch(copy -> leavesMap(map.device(copy.device())));
+    }
+
+    /// The record of a replaced machine's device stays, so that the device is known if it returns.
+    static boolean leavesMap(VolumeDevice device) {
+        return device.getRemoving() && !device.getReplaced();
+    }
+
+    private boolean mayStay(Copy copy, Chunk chunk) {
+        return spread.isUsable(copy) && !map.isInJournalArea(copy, chunk);
+    }
+
+    /// The layout of the code that the chunk keeps. A conversion that has begun is taken back if the new code cannot get all its copies.
+    Layout layout(Chunk chunk) {
+        var wanted = spread.layout(chunk.space());
+        if (!converts || (wanted.isComplete() && chunk.copies().stream().anyMatch(copy -> copy.k() == wanted.k()))) {
+            return wanted;
+        }
+        return chunk.copies().stream().filter(copy -> copy.k() != wanted.k())
+                .min(Comparator.<Copy, Boolean>comparing(chunk.leaving()::contains).thenComparingLong(copy -> -heldBlocks(copy, chunk)))
+                .map(copy -> spread.layout(chunk.space(), copy.k())).orElse(wanted);
+    }
+
+    private long heldBlocks(Copy copy, Chunk chunk) {
+        return Extent.blocks(map.held(copy, chunk.blocks()));
+    }
+
+    /// Whether the chunk has exactly the copies that the usable devices allow, so that no handler would change it.
+    boolean isRegular(Chunk chunk) {
+        var copies = chunk.copies();
+        var layout = layout(chunk);
+        return chunk.leaving().isEmpty() && copies.size() == layout.copies() && copies.stream().allMatch(copy -> mayStay(copy, chunk))
+                && layout.select(copies).size() == copies.size();
+    }
+
+    /// The copies that a chunk keeps. So a device that returns keeps its copy if that misses less than the one which was to replace it.
+    List<Copy> best(Chunk chunk, Room room) {
+        var able = chunk.copies().stream().filter(copy -> mayStay(copy, chunk)).toList();
+        // A fragment without a twin comes first, or its machine might keep two others and that index would have to be rebuilt.
+        return layout(chunk).select(able.stream()
+                .sorted(Comparator.<Copy, Boolean>comparing(chunk.leaving()::contains)
+                        .thenComparingLong(copy -> able.stream().filter(copy::hasSameBytesAs).count())
+                        .thenComparing(copy -> !map.isIn(copy)).thenComparingLong(copy -> -heldBlocks(copy, chunk))
+                        .thenComparingLong(copy -> -room.domain(copy).projectedUnits()).thenComparingInt(copy -> spread.lot(copy, chunk)))
+                .toList());
+    }
+}
