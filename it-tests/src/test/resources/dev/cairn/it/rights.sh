@@ -52,9 +52,16 @@ container() {
 }
 
 read_only() {
+    mkdir "$work/bound"
+    truncate -s 256M "$work/disk"
+    mount --bind -o ro "$mount" "$work/bound"
+    trap 'umount -i "$work/bound"' EXIT
+    for order in 'scrub schedule --days 0' "device add $work/disk"; do says 1 'bound is mounted read-only' cairn $order "$work/bound"; done
+    umount -i "$work/bound"
     mount -i -o remount,ro "$mount"
     trap 'mount -i -o remount,rw "$mount"' EXIT
-    for order in resize recount upgrade; do says 1 'is mounted read-only' cairn $order "$mount"; done
+    for order in resize recount upgrade 'copies --rate 1M'; do says 1 'is mounted read-only' cairn $order "$mount"; done
+    cairn copies --dry-run --rate 1M "$mount"
 }
 
 untrusted_files() {

@@ -8,6 +8,7 @@ import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.status.NodeStatus;
+import dev.cairn.node.volume.LocalMount;
 import dev.cairn.proto.ChangeSecret;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.OrderReply;
@@ -171,8 +172,18 @@ public final class AdminHttp implements AutoCloseable {
 
     /// An order waits for the next server, as a program's call does.
     private Answer run(String path, Order order, Map<String, String> query) throws IOException {
+        if (!ReadOnlyOrders.includes(path, query)) requireWritable(query);
         if (ORDERS_FOR_THE_SERVER.contains(path)) node.volume().question().awaitServer(FAILOVER_WITHIN);
         return json(200, order.run(query));
+    }
+
+    /// Only the command knows whether it was given a read-only bind mount, and it names that as `read_only_mount`.
+    private void requireWritable(Map<String, String> query) {
+        var readOnly = Optional.ofNullable(query.get("read_only_mount"))
+                .or(() -> node.volume().mounted().filter(LocalMount::isReadOnly).map(mount -> mount.dir().toString()));
+        if (readOnly.isPresent()) {
+            throw new QuorumException(ReadOnlyOrders.refusal(readOnly.get()));
+        }
     }
 
     /// Null when there is none at this path.

@@ -25,7 +25,6 @@ final class ClusterOrders extends VolumeOrders {
 
     @Override
     Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) throws IOException {
-        requireWritable();
         if (metadataBytes.isPresent() || dataBytes.isPresent()) {
             throw new QuorumException("the volume divides its disks between metadata and data by itself; leave out -m and -d");
         }

@@ -5,7 +5,6 @@ import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.node.layout.OwnedDevices;
-import dev.cairn.node.volume.LocalMount;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.ChangeSecret;
 import dev.cairn.proto.CheckReport;
@@ -46,7 +45,6 @@ sealed class VolumeOrders permits ClusterOrders {
 
     /// Grows the volume to these sizes, rounded down to blocks. Without any size, both parts grow to the size of their devices.
     Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) throws IOException {
-        requireWritable();
         var sizes = Resize.newBuilder();
         metadataBytes.ifPresent(bytes -> sizes.setMetadataBlocks(bytes / DeviceLabel.METADATA_BLOCK_BYTES));
         dataBytes.ifPresent(bytes -> sizes.setDataBlocks(bytes / DeviceLabel.DATA_BLOCK_BYTES));
@@ -108,7 +106,6 @@ sealed class VolumeOrders permits ClusterOrders {
     }
 
     FormatRaised upgrade() throws IOException {
-        requireWritable();
         var raised = RunningUpgrade.run(volume.devices().label(), volume.keyring(), volume.question(), Formats.DEFAULT);
         LOG.info("the volume had format {} and has format {} now", raised.getFormatBefore(), raised.getFormat());
         return raised;
@@ -139,17 +136,9 @@ sealed class VolumeOrders permits ClusterOrders {
 
     /// @param recount correct the totals; refused when anything else is wrong
     CheckReport check(boolean recount) throws IOException {
-        if (recount) requireWritable();
         var found = RunningCheck.run(volume);
         if (recount) correctTotals(found);
         return found;
-    }
-
-    /// Orders about slots, fencing and the secret are exempt: they keep the cluster running, and change nothing in the file system.
-    final void requireWritable() {
-        volume.mounted().filter(LocalMount::isReadOnly).ifPresent(mount -> {
-            throw new QuorumException("%s is mounted read-only; remount it writable, or use a writable mount".formatted(mount.dir()));
-        });
     }
 
     private void correctTotals(CheckReport found) throws IOException {

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.block.Disk;
 import dev.cairn.block.DiskSearch;
 import dev.cairn.block.LocalDevice;
+import dev.cairn.node.admin.ReadOnlyOrders;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
@@ -117,6 +118,10 @@ final class DeviceCommand extends Cairn.Group {
 
         private int addToPair(NodeClient node, Path disk) throws IOException {
             var state = requireGrowablePair(node, disk);
+            // A pair gets its disk by a restart, so the node sees no order that it could refuse.
+            if (node.readOnlyMount().isPresent()) {
+                throw new CommandFailure(ReadOnlyOrders.refusal(node.readOnlyMount().get().toString()));
+            }
             var path = environment().absolute(disk);
             return CopiesCommand.order(UpCommand.restartWith(this, state, node.servedMounts().getFirst(), path), "do=list").getDevicesList()
                     .getLast().getNr();

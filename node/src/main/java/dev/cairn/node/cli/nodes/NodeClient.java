@@ -29,8 +29,20 @@ import java.util.function.Predicate;
 
 /// Talks to a running node through its admin HTTP. (HttpURLConnection because it starts in a tenth of the time of the
 /// newer client, and a command lives no longer than that.)
-record NodeClient(StateDirectory.Running node) {
+///
+/// @param readOnlyMount the mount by which the user has named the node, if that is read-only
+record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(5), STARTING = Duration.ofSeconds(1);
+
+    NodeClient(StateDirectory.Running node) {
+        this(node, Optional.empty());
+    }
+
+    /// The same node, for orders that the user gives through the mount which has this path.
+    NodeClient through(Path path) {
+        return new NodeClient(node, MountTable.read().containing(path)
+                .filter(mount -> mount.isCairn() && mount.options().contains("ro")).map(MountTable.Entry::dir));
+    }
 
     /// The node of this user that serves the mount at `dir`.
     static Optional<StateDirectory> serving(Environment environment, Path dir) throws IOException {
@@ -50,7 +62,7 @@ record NodeClient(StateDirectory.Running node) {
         var same = MountTable.read().sameFileSystem(dir).stream().map(MountTable.Entry::dir).toList();
         return new NodeClient(serving(environment, mount -> mount.equals(dir) || same.contains(mount)).flatMap(StateDirectory::running).orElseThrow(() -> new CommandFailure(MountTable.read().cairnAt(dir)
                 ? "no node of this user answers for " + dir + ": if 'cairn status' shows one that is starting or busy, try again; otherwise run the "
-                        + "command as the mount's owner" : dir + " is not the mount point of a Cairn volume")));
+                        + "command as the mount's owner" : dir + " is not the mount point of a Cairn volume"))).through(dir);
     }
 
     private static Optional<StateDirectory> serving(Environment environment, Predicate<Path> mount) throws IOException {
@@ -138,7 +150,8 @@ record NodeClient(StateDirectory.Running node) {
     /// @param into an empty builder of the answer
     /// @throws CommandFailure with the node's own words when it refuses
     <B extends Message.Builder> B order(String path, Duration within, B into) throws IOException {
-        var answer = call("POST", path, within);
+        var through = readOnlyMount.map(dir -> (path.contains("?") ? "&" : "?") + "read_only_mount=" + encoded(dir));
+        var answer = call("POST", path + through.orElse(""), within);
         if (answer.code != 200) throw new CommandFailure(answer.read(OrderReply.newBuilder()).getRefused());
         return answer.read(into);
     }

@@ -26,7 +26,7 @@ final class RecountCommand extends Cairn.Subcommand {
         long mended = 0;
         CheckReport found;
         do {
-            found = new NodeClient(node).check(true, CheckCommand.WITHIN);
+            found = new NodeClient(node).through(dir).check(true, CheckCommand.WITHIN);
             mended += found.getMissingCount() + found.getTreesCount();
         } while (found.containsChecked(VolumeCheck.UNLISTED_TREES));
         print(mended == 0 ? "all totals were right" : "%d totals were wrong and are right now", mended);

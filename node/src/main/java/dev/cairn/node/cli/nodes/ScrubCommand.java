@@ -31,7 +31,8 @@ final class ScrubCommand extends Cairn.Group {
             var at = mount();
             stat(at);
             return new NodeClient(NodeClient.servingAround(environment(), at.toRealPath()).flatMap(StateDirectory::running).orElseThrow(
-                    () -> new CommandFailure("no node of this user serves " + at + "; 'cairn status' shows what is mounted")));
+                    () -> new CommandFailure("no node of this user serves " + at + "; 'cairn status' shows what is mounted")))
+                    .through(at.toRealPath());
         }
 
         /// Returns false if a bad copy cannot be rewritten.
