@@ -9,7 +9,8 @@ enum Release {
     V0_1("3a8475b", 2),
     V0_2("1a79bb32", 3),
     V0_3("d301140a", 4),
-    V0_4("b8a404bd", 4);
+    V0_4("b8a404bd", 4),
+    V0_5("e67fa1a7", 4);
 
     /// A commit never changes, so all clones of this user share one build of it.
     private static final String BUILD = """
@@ -31,6 +32,7 @@ enum Release {
             """;
 
     private final String commit;
+    /// That of a new volume without parity.
     final int format;
 
     Release(String commit, int format) {

@@ -42,12 +42,18 @@ class RollingUpgradeTest {
     }
 
     @Test
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void copiesFromVersion04KeepTheirMounts() throws IOException {
         roll(Release.V0_4, "copies");
     }
 
+    @Test
+    void copiesFromVersion05KeepTheirMounts() throws IOException {
+        roll(Release.V0_5, "copies");
+    }
+
     private static void roll(Release from, String layout) throws IOException {
         boolean goesBack = from.format == 4 || Boolean.getBoolean("cairn.long");
-        UpgradeTest.play("rolling", from.launcher(), from.format, layout, goesBack, from == Release.V0_4, Scratch.freePort());
+        UpgradeTest.play("rolling", from.launcher(), from.format, layout, goesBack, from.compareTo(Release.V0_4) >= 0, Scratch.freePort());
     }
 }

@@ -77,8 +77,8 @@ class UpgradeTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"format-4-copies", "0.4-copies"})
-    void a_cluster_of_format_4_and_its_encrypted_tier_open_whole(String name) throws IOException {
+    @ValueSource(strings = {"format-4-copies", "0.4-copies", "0.5-parity"})
+    void a_cluster_and_its_encrypted_tier_open_whole(String name) throws IOException {
         play("stored_copies", name);
     }
 
@@ -89,7 +89,7 @@ class UpgradeTest {
 
     @Test
     void four_of_the_six_disks_of_format_5_bring_its_cluster_back() throws IOException {
-        play("stored_disks", "format-5-parity");
+        play("stored_disks", "0.5-parity");
     }
 
     static void play(Object... scenario) throws IOException {

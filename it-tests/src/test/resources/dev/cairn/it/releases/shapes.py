@@ -75,7 +75,7 @@ cairn('down --state none')
 cairn('df --no-such-option', wrong=True)
 cairn('df missing')
 cairn('up --state state --meta-size 1G --data-size 1G m')
-for name in 'm/file', 'm/away':
+for name in 'm/file', 'm/away', 'm/edited':
     with open(name, 'w') as file:
         file.write('contents')
 cairn('sync m')
@@ -102,6 +102,10 @@ if cairn('usage --json m'):
 
 # The release whose JSON that variable brings back had none of these.
 if 'CAIRN_JSON' not in os.environ and cairn('snapshot create --json then m'):
+    with open('m/edited', 'a') as file:
+        file.write(' and more')
+    for command in 'snapshot diff then m/edited', 'versions m/edited', 'snapshot restore --dry-run then m/edited', 'snapshot restore --no-snapshot then m/edited':
+        cairn(command + ' --json')
     for command in ('snapshot list m', 'snapshot schedule --daily 0 m', 'snapshot delete then m', 'sum m/file', 'scrub start --wait m',
                     'scrub status m', 'scrub stop m', 'search-xattrs cairn.srch.found -p m', 'bench -n 10 -m 1 -r 1 m', 'audit m/file', 'copies m',
                     'device list m', 'scrub schedule m'):
