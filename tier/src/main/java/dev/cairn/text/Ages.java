@@ -1,6 +1,8 @@
 package dev.cairn.text;
 
 import java.time.Duration;
+import java.time.Instant;
+import java.time.ZonedDateTime;
 import java.util.ArrayList;
 import java.util.Locale;
 import java.util.regex.Pattern;
@@ -26,7 +28,7 @@ public final class Ages {
     /// The reader of all durations: numbers with units from the longest to the shortest, as in `1.5 years` or `1h30min`.
     /// Throws IllegalArgumentException with the cause, and [AmbiguousValue] for a number without a unit.
     public static Duration parse(String text) {
-        var words = text.strip().toLowerCase(Locale.ROOT).replaceFirst("^\\+", "");
+        var words = words(text);
         var units = new ArrayList<String>();
         double millis = 0;
         int end = 0;
@@ -52,6 +54,28 @@ public final class Ages {
         }
         AmbiguousValue.refuseThousands(text, rounded);
         return Duration.ofMillis(rounded);
+    }
+
+    /// Moves a time by a duration, whose whole months and years are those of the calendar. Throws as [#parse] does.
+    ///
+    /// @param sign 1 for later, -1 for earlier
+    static Instant shift(ZonedDateTime from, int sign, String text) {
+        var rest = parse(text);
+        double months = 0;
+        for (var part = PART.matcher(words(text)); part.find(); ) {
+            long nanos = unitNanos(part.group(2));
+            int monthsPerUnit = nanos == unitNanos("year") ? 12 : nanos == unitNanos("month") ? 1 : 0;
+            if (monthsPerUnit > 0) {
+                double whole = Math.floor(Double.parseDouble(part.group(1)) * monthsPerUnit);
+                months += whole;
+                rest = rest.minusMillis(Math.round(whole / monthsPerUnit * (nanos / 1e6)));
+            }
+        }
+        return from.plusMonths(sign * (long) months).toInstant().plus(rest.multipliedBy(sign));
+    }
+
+    private static String words(String text) {
+        return text.strip().toLowerCase(Locale.ROOT).replaceFirst("^\\+", "");
     }
 
     /// Months and years have their greatest length, so nothing expires before the calendar says so. An unknown unit gives 0.

@@ -34,10 +34,10 @@ public final class Times {
         var words = words(text, now);
         try {
             if (words.endsWith(" ago")) {
-                return now.toInstant().minus(Ages.parse(words.replaceFirst(" ago$", "")));
+                return Ages.shift(now, -1, words.replaceFirst(" ago$", ""));
             }
             if (words.startsWith("in ")) {
-                return now.toInstant().plus(Ages.parse(words.replaceFirst("in ", "")));
+                return Ages.shift(now, 1, words.replaceFirst("in ", ""));
             }
             if (words.matches("@[0-9]{1,12}")) {
                 return Instant.ofEpochSecond(Long.parseLong(words.substring(1)));

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.time.Instant;
+import java.time.LocalDateTime;
 import java.time.ZonedDateTime;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -25,7 +26,16 @@ class TimesTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"", "3", "3 ago", "6m ago", "2027-02-30", "2027-02-02", "01/02/2027", "18:00", "6:00 pm"})
+    @CsvSource({"6 months ago, 2026-06-30T12:00", "in 6 months, 2027-06-30T12:00", "in 2 months, 2027-02-28T12:00",
+        "in 10 years, 2036-12-30T12:00", "1.5 years ago, 2025-06-30T12:00", "1y 1mo 2d ago, 2025-11-28T12:00",
+        "in 0.5 months, 2027-01-15T00:00"})
+    void months_and_years_are_those_of_the_calendar(String text, LocalDateTime meant) {
+        var now = ZonedDateTime.parse("2026-12-30T12:00+01:00[Europe/Berlin]");
+        assertThat(Times.parse(text, now, "")).isEqualTo(meant.atZone(now.getZone()).toInstant());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"", "3", "3 ago", "6m ago", "2027-02-30", "2027-02-02", "01/02/2027", "18:00", "6:00 pm", "1e99 years ago"})
     void a_doubtful_or_future_time_is_refused(String text) {
         assertThatThrownBy(() -> Times.past(text, NOW)).isInstanceOf(IllegalArgumentException.class);
     }
