@@ -59,6 +59,20 @@ class PolicyTextTest {
     }
 
     @ParameterizedTest
+    @CsvSource(delimiter = '|', value = {"scans/**/*.tif|scans/top.tif|true", "scans/**/*.tif|scans/a/b/deep.tif|true",
+        "scans/**/*.tif|scanstop.tif|false", "**/private|private/f|true", "/**/private/|a/private/f|true", "**/private|unprivate|false",
+        "**/a/**/b|x/a/b|true", "**/a/**/b|a/x/b|true", "{**/a,**/b}|b|true", "a**/b|ab|false", "*/**/private|private|false"})
+    void two_stars_and_a_slash_stand_for_any_number_of_directories(String pattern, String path, boolean matches) {
+        assertThat(Policy.parse(URL + "copy.only = [\"" + pattern + "\"]").copy().coversPath(path)).isEqualTo(matches);
+    }
+
+    @Test
+    void a_release_after_a_bare_zero_gets_a_warning() {
+        assertThat(Policy.parse(URL + "release.after = 0").warnings()).singleElement().asString().contains("line 2", "never");
+        assertThat(Policy.parse(URL + "release.after = 0s").warnings()).isEmpty();
+    }
+
+    @ParameterizedTest
     @ValueSource(strings = {"UTF-8", "UTF-16", "x-UTF-16LE-BOM", "UTF-16LE", "UTF-16BE", "ISO-8859-1"})
     void encodings_and_line_ends_make_no_difference(Charset charset) throws IOException {
         var policy = "# für später\n" + URL + "deleted.keep = 2 years\n";

@@ -18,11 +18,13 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /// What a tier copies and when, what it frees, and where its bucket is: `policy.conf` of the tier, which explains each setting. It checks
 /// itself: whoever holds one may use it.
@@ -61,7 +63,8 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
 
         /// Another one means that files are wanted now which were passed over.
         public String fingerprint() {
-            return Integer.toHexString((only + "|" + except + "|" + sizeMin + "|" + sizeMax + "|" + new TreeSet<>(projects)).hashCode());
+            var widened = only.stream().anyMatch(pattern -> pattern.withoutDirectories().isPresent()) ? "**/" : "";
+            return Integer.toHexString((only + widened + "|" + except + "|" + sizeMin + "|" + sizeMax + "|" + new TreeSet<>(projects)).hashCode());
         }
 
         public boolean wants(String path, long size, long project) {
@@ -113,20 +116,39 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
 
     /// Means a file or directory and everything below it: by its path from the volume's root when there is a `/`, or by its name.
     public static final class PathPattern {
+        /// As in git, `**/` stands for any number of directories. Java's globs want at least one.
+        private static final Pattern ANY_DIRECTORIES = Pattern.compile("(?<![^/{,])(\\*\\*/)+");
+
         private final String glob;
-        private final PathMatcher matcher;
+        private final List<PathMatcher> matchers;
 
         PathPattern(String text) {
             // Shells complete a directory's name with a slash, and find(1) begins its paths with a dot.
             var rooted = text.startsWith("./") ? text.substring(1) : text;
             glob = rooted.matches("/+") ? "*" : rooted.endsWith("/") ? "/" + rooted.replaceAll("^/+|/+$", "") : rooted;
-            matcher = FileSystems.getDefault().getPathMatcher("glob:" + (glob.startsWith("/") ? glob.substring(1) : glob));
+            matchers = javaGlobs(glob.replaceFirst("^/", "")).map(one -> FileSystems.getDefault().getPathMatcher("glob:" + one)).toList();
+        }
+
+        /// With and without each `**/`. Braces cannot say that, because they do not nest.
+        private static Stream<String> javaGlobs(String glob) {
+            var found = ANY_DIRECTORIES.matcher(glob);
+            if (!found.find()) return Stream.of(glob);
+            var head = glob.substring(0, found.start());
+            return javaGlobs(glob.substring(found.end())).flatMap(tail -> Stream.of(head + tail, head + "**/" + tail));
+        }
+
+        /// What the pattern means where `**/` stands for no directory. Agents before version 0.6 do not match that.
+        Optional<String> withoutDirectories() {
+            var found = ANY_DIRECTORIES.matcher(glob);
+            return found.find() ? Optional.of(found.replaceAll("").replaceFirst("^/?", "/")) : Optional.empty();
         }
 
         boolean matches(String path) {
             var whole = Path.of(path);
-            for (int names = 1; names <= whole.getNameCount(); names++)
-                if (matcher.matches(glob.contains("/") ? whole.subpath(0, names) : whole.getName(names - 1))) return true;
+            for (int names = 1; names <= whole.getNameCount(); names++) {
+                var part = glob.contains("/") ? whole.subpath(0, names) : whole.getName(names - 1);
+                if (matchers.stream().anyMatch(matcher -> matcher.matches(part))) return true;
+            }
             return false;
         }
 
@@ -167,6 +189,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
                     values.patterns("copy.only"), values.patterns("copy.except"),
                     values.size("copy.size-min", 0), values.size("copy.size-max", Long.MAX_VALUE), Set.copyOf(config.getLongList("copy.projects")));
             var releaseAfter = values.lifetime("release.after", "never");
+            values.warnOfBareZero("release.after", "files are released as soon as they are copied; write never to keep them, or 0s if you mean it");
             var release = new Releasing(releaseAfter.equals(FOREVER) ? null : releaseAfter, percent(config, "release.keep-free"),
                     values.number("release.copies", TierDirectory.INDEX_MAX), values.choice("release.confirm", "size", "read").equals("read"));
             var every = values.interval("verify.every");

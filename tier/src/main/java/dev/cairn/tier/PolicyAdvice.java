@@ -91,6 +91,13 @@ public final class PolicyAdvice {
                         "\"%s\" in copy.%s %s".formatted(pattern, only ? "only" : "except", slip)));
             }
         }
+        for (var pattern : copy.except()) {
+            pattern.withoutDirectories().filter(_ -> !pattern.toString().contains("*/**/"))
+                    .filter(top -> whyNoMatch(top, root, mountPoints).isEmpty())
+                    .filter(top -> copy.except().stream().map(Object::toString).noneMatch(top::equals))
+                    .ifPresent(top -> warnings.add(("\"%s\" in copy.except also leaves out \"%s\", which agents before version 0.6 copied: "
+                            + "list that too if you mean it, or write */** in place of **").formatted(pattern, top)));
+        }
         if (Math.max(1, copy.sizeMin()) > copy.sizeMax()) {
             warnings.add("no file has a size from copy.size-min to copy.size-max, so nothing is copied: \"\" means no limit");
         }

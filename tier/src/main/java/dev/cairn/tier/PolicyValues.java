@@ -43,6 +43,13 @@ final class PolicyValues {
         return compact(name).equals(endless) ? Policy.FOREVER : duration(name, text(name), endless);
     }
 
+    /// For a setting that 0 does not turn off, as it does others.
+    void warnOfBareZero(String name, String meaning) {
+        if (text(name).matches("[+0.]+")) {
+            warnings.add(complaint(name, meaning));
+        }
+    }
+
     /// A time between two runs, or `never`.
     Duration interval(String name) {
         var interval = lifetime(name, "never");

@@ -112,6 +112,15 @@ class PolicyTest {
     }
 
     @Test
+    void an_exception_that_older_agents_read_more_narrowly_gets_a_warning(@TempDir Path root) throws IOException {
+        Files.createDirectory(root.resolve("private"));
+        Function<String, List<String>> advice = list -> PolicyAdvice.aboutSelection(parse("copy.except = " + list.replace('\'', '"')).copy(), root, List.of());
+        assertThat(advice.apply("['**/private', '**/absent']")).singleElement().asString().contains("also leaves out \"/private\"");
+        assertThat(advice.apply("['**/private', '/private']")).isEmpty();
+        assertThat(advice.apply("['*/**/private']")).isEmpty();
+    }
+
+    @Test
     void a_pattern_that_hardly_means_what_it_says_gets_a_warning(@TempDir Path root) throws IOException {
         Files.createDirectory(root.resolve("a [1]"));
         Function<String, List<String>> advice = list -> PolicyAdvice.aboutSelection(parse("copy.except = " + list.replace('\'', '"')).copy(), root, List.of());
