@@ -2,7 +2,6 @@ package dev.cairn.node.cli;
 
 import com.google.protobuf.MessageOrBuilder;
 import dev.cairn.block.Formats;
-import dev.cairn.linux.FileNames;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.text.Bytes;
@@ -70,7 +69,7 @@ public final class Cairn implements Callable<Integer> {
         var out = new java.io.PrintWriter(environment.out(), true);
         var err = new java.io.PrintWriter(environment.err(), true);
         int code = commandLine(commands, environment, args)
-                .registerConverter(Path.class, FileNames::path)
+                .registerConverter(Path.class, text -> path(environment, text))
                 .registerConverter(long.class, Cairn::number)
                 .registerConverter(Long.class, Cairn::number)
                 .setOut(out)
@@ -83,7 +82,7 @@ public final class Cairn implements Callable<Integer> {
                 .setOverwrittenOptionsAllowed(false)
                 .setParameterExceptionHandler((e, _) -> {
                     var command = e.getCommandLine().getCommandSpec().qualifiedName();
-                    environment.err().println(command + ": " + completed(e.getCommandLine(), oneLine(e.getMessage())) + " (see " + command + " --help)");
+                    environment.err().println(command + ": " + completed(e.getCommandLine(), oneLine(cause(environment, e))) + " (see " + command + " --help)");
                     if (environment.debug()) e.printStackTrace(err);
                     return USAGE;
                 })
@@ -142,6 +141,26 @@ public final class Cairn implements Callable<Integer> {
 
     private static String name(Class<? extends Subcommand> type) {
         return type.getAnnotation(Command.class).name();
+    }
+
+    private static Path path(Environment environment, String text) {
+        try {
+            return environment.parsePath(text);
+        } catch (IllegalArgumentException e) {
+            throw new CommandLine.TypeConversionException(e.getMessage());
+        }
+    }
+
+    /// In a list of paths, picocli drops the converter's complaint, and only calls the argument unmatched.
+    private static String cause(Environment environment, CommandLine.ParameterException wrong) {
+        try {
+            if (wrong instanceof CommandLine.UnmatchedArgumentException list && !list.isUnknownOption()) {
+                list.getUnmatched().forEach(environment::parsePath);
+            }
+            return wrong.getMessage();
+        } catch (IllegalArgumentException e) {
+            return wrong.getMessage() + ": " + e.getMessage();
+        }
     }
 
     private static Long number(String text) {
@@ -287,6 +306,11 @@ public final class Cairn implements Callable<Integer> {
             } catch (IllegalArgumentException e) {
                 throw usage(complaint.apply(e.getMessage()));
             }
+        }
+
+        /// For a path among arguments that the option parser takes as words.
+        public Path absolutePath(String text) {
+            return environment().absolute(parsed(() -> environment().parsePath(text)));
         }
 
         public long size(String option, String text) {

@@ -1,5 +1,7 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.linux.FileNames;
+import dev.cairn.linux.ShortPath;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
@@ -9,6 +11,7 @@ import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.stream.Stream;
 
@@ -18,8 +21,43 @@ import java.util.stream.Stream;
 /// @param cwd       what relative paths mean
 public record Environment(PrintStream out, PrintStream err, Map<String, String> variables, Path cwd, AdminChannel volume) {
 
+    /// The converter of every path on a command line. Throws IllegalArgumentException.
+    public Path parsePath(String text) {
+        if (text.isEmpty()) {
+            throw new IllegalArgumentException("the path is empty, as from an unset variable; write . for the current directory");
+        }
+        var path = FileNames.path(text);
+        for (var at = absolute(path); at != null; at = at.getParent()) {
+            if (at.endsWith("..")) {
+                throw new IllegalArgumentException(text + ": what stands before .. is no directory that you can reach; write the path without ..");
+            }
+        }
+        return path;
+    }
+
+    /// Names the same file as the kernel would. Links stay, unless `..` follows them. A `..` that leads nowhere stays too.
     public Path absolute(Path path) {
-        return cwd.resolve(path).normalize();
+        var whole = cwd.resolve(path);
+        var at = whole.getRoot();
+        for (var name : whole) {
+            at = switch (name.toString()) {
+                case "." -> at;
+                case ".." -> parent(at).orElse(at.resolve(name));
+                default -> at.resolve(name);
+            };
+        }
+        return at;
+    }
+
+    private Optional<Path> parent(Path dir) {
+        // The working directory has no link in its path, and may lie in a mount that does not answer.
+        if (cwd.startsWith(dir)) return Optional.of(dir.resolve("..").normalize());
+        try (var near = new ShortPath(dir)) {
+            if (!Files.isDirectory(near.path())) return Optional.empty();
+            return Optional.of((Files.isSymbolicLink(near.path()) ? dir.toRealPath() : dir).resolve("..").normalize());
+        } catch (IOException _) {
+            return Optional.empty();
+        }
     }
 
     public boolean debug() {

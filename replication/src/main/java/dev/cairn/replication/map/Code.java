@@ -31,7 +31,10 @@ public record Code(int k, int m) {
     ///
     /// @throws IllegalArgumentException if the text is neither a number nor an allowed form of parity
     public static Code parse(String text) {
-        return text.matches("[+]?[0-9]{1,9}") ? replicas(Integer.parseInt(text))
+        if (text.startsWith("+")) {
+            throw new IllegalArgumentException("nothing stands before the plus: want parity such as 4+2, or a plain number of copies");
+        }
+        return text.matches("[0-9]{1,9}") ? replicas(Integer.parseInt(text))
                 : withParity().filter(code -> code.toString().equals(text)).findFirst().orElseThrow(() -> new IllegalArgumentException(
                         "want a number from 0 on, or parity such as 4+2, with 2, 4 or 8 before the plus and 1 to 3 behind it"));
     }

@@ -29,7 +29,13 @@ public final class Selection {
     /// @param paths from the volume's root; none means everything
     public Selection(CatalogueTree tree, List<Path> paths) {
         this.tree = tree;
-        wanted = paths.isEmpty() ? List.of(ROOT) : paths.stream().map(path -> ROOT.resolve(path).normalize()).toList();
+        wanted = paths.isEmpty() ? List.of(ROOT) : paths.stream().map(Selection::fromRoot).toList();
+    }
+
+    /// The catalogue follows no links, so a path with `..` finds nothing rather than another file.
+    private static Path fromRoot(Path path) {
+        var whole = ROOT.resolve(path);
+        return (whole + "/").contains("/../") ? whole : whole.normalize();
     }
 
     /// @return the wanted paths that the catalogue does not have

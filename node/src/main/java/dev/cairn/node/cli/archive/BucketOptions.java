@@ -25,7 +25,7 @@ final class BucketOptions {
     /// Throws IllegalArgumentException. A new directory must begin with `/`, `./` or `../`, so that a mistyped URL makes none.
     Bucket bucket(String place, String storageClass, Environment environment) {
         boolean holdsTier = !place.startsWith("/") && Files.isDirectory(environment.absolute(Path.of(place, "catalogue")));
-        var url = holdsTier || place.matches("\\.\\.?(/.*)?") ? environment.absolute(Path.of(place)).toString() : place;
+        var url = holdsTier || place.matches("\\.\\.?(/.*)?") ? environment.absolute(environment.parsePath(place)).toString() : place;
         return Bucket.of(url, endpoint, region, storageClass, absolute(credentials, environment)).withKey(absolute(key, environment));
     }
 

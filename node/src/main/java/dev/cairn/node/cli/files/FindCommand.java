@@ -45,14 +45,14 @@ final class FindCommand extends VolumeCommand.Printing {
         // As find has it: what comes before the first word of an expression is where to look.
         boolean named = !words.isEmpty() && !words.getFirst().startsWith("-") && !List.of("!", "(").contains(words.getFirst());
         var start = named ? words.getFirst() : ".";
-        var expression = parsed(() -> new FindWords(words.subList(named ? 1 : 0, words.size()), environment().cwd()));
+        var expression = parsed(() -> new FindWords(words.subList(named ? 1 : 0, words.size()), this::absolutePath));
         var whole = ByteString.copyFrom(FileNames.bytes(start));
         var unsent = whole.substring(0, Math.max(0, whole.size() - START_BYTES_MAX));
         if (!unsent.isEmpty() && words.contains("-path")) throw usage("DIR is too long for -path: start at a directory further up");
         var question = Find.newBuilder().setStart(whole.substring(unsent.size())).setTest(expression.test());
         expression.depthMax().ifPresent(question::setDepthMax);
         var incomplete = new AtomicBoolean();
-        printPages(environment().absolute(FileNames.path(start)), request -> request.setFind(question), page -> {
+        printPages(absolutePath(start), request -> request.setFind(question), page -> {
             for (var row : page.getFind().getRowsList()) print(row.toBuilder().setPath(unsent.concat(row.getPath())).build(), expression.endsWithZero());
             if (page.getFind().getIncomplete()) incomplete.set(true);
         });

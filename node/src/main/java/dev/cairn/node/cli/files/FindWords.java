@@ -17,13 +17,14 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.OptionalInt;
+import java.util.function.Function;
 
 /// An expression of find(1).
 final class FindWords {
     private static final Duration MINUTE = Duration.ofMinutes(1), DAY = Duration.ofDays(1);
 
     private final List<String> words;
-    private final Path cwd;
+    private final Function<String, Path> paths;
     private final Instant now = Instant.now();
     private final FindTest test;
     private int at;
@@ -31,9 +32,9 @@ final class FindWords {
     private boolean endsWithZero;
 
     /// @throws IllegalArgumentException for what is no expression
-    FindWords(List<String> words, Path cwd) {
+    FindWords(List<String> words, Function<String, Path> paths) {
         this.words = words;
-        this.cwd = cwd;
+        this.paths = paths;
         test = words.isEmpty() ? FindTest.getDefaultInstance() : any();
         if (at < words.size()) throw new IllegalArgumentException("'" + words.get(at) + "' closes nothing");
     }
@@ -143,7 +144,7 @@ final class FindWords {
     }
 
     private Instant changed(String file) {
-        try (var near = new ShortPath(cwd.resolve(FileNames.path(file)))) {
+        try (var near = new ShortPath(paths.apply(file))) {
             return Files.getLastModifiedTime(near.path(), LinkOption.NOFOLLOW_LINKS).toInstant();
         } catch (IOException e) {
             throw new IllegalArgumentException("-newer " + file + ": there is no such file", e);

@@ -51,7 +51,7 @@ final class SnapshotDiffCommand extends VolumeCommand.Printing {
         if (words.size() > 3 || (endsWithZero && (json || summary))) {
             throw usage(words.size() > 3 ? "give one or two snapshots, and one path" : "-0 goes with neither --json nor --summary");
         }
-        var path = VolumePath.of(environment().absolute(FileNames.path(words.getLast())));
+        var path = VolumePath.of(absolutePath(words.getLast()));
         var dir = path.snapshots();
         var question = DiffSnapshots.newBuilder().setFromNr(SnapshotCommand.named(this, dir, words.getFirst()).getNr())
                 .setToNr(words.size() == 2 ? 0 : SnapshotCommand.named(this, dir, words.get(1)).getNr());

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Count;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
@@ -32,7 +33,8 @@ final class CopiesCommand extends Cairn.Subcommand {
             description = "Copies of file data, or parity as K+M: K is 2, 4 or 8, and any M disks may die, up to 3. Default: 2.")
     String data;
 
-    @Option(names = "--metadata", paramLabel = "N", description = "Copies of metadata, at least 2. Default: 3 where there is room.")
+    @Option(names = "--metadata", paramLabel = "N", converter = Count.class,
+            description = "Copies of metadata, at least 2. Default: 3 where there is room.")
     Integer metadata;
 
     @Option(names = "--metadata-on", paramLabel = "WHERE",

@@ -96,7 +96,7 @@ final class MountArguments {
         if (served && values.containsKey(Setting.RESCUE.key)) throw new IllegalArgumentException("option rescue is for devices of this machine, not for " + source);
         if (!values.containsKey(needed.key)) throw new IllegalArgumentException("option " + needed.options + " is missing: " + needed.help.split(";")[0]);
         if (served) values.put(Setting.HOSTS.key, List.of(source.substring(0, source.length() - HOSTS_END.length()).split(",", -1)));
-        else values.put(Setting.DATA.key, environment.absolute(Path.of(source)).toString());
+        else values.put(Setting.DATA.key, environment.absolute(environment.parsePath(source)).toString());
     }
 
     private void add(String option) {
@@ -129,7 +129,7 @@ final class MountArguments {
     /// Most values read the same as in the configuration file.
     private void set(Setting setting, String text) {
         switch (setting) {
-            case META, SECRET, STATE -> values.put(setting.key, environment.absolute(Path.of(text)).toString());
+            case META, SECRET, STATE -> values.put(setting.key, environment.absolute(environment.parsePath(text)).toString());
             case SLOT -> values.put(setting.key, text.equals("-1") ? null : text);
             case HTTP_PORT -> {
                 int colon = text.lastIndexOf(':');

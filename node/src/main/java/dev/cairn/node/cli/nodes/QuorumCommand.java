@@ -54,7 +54,7 @@ final class QuorumCommand extends StateCommand.Printing {
         slots.add(slot(slot));
         for (var argument : rest)
             if (argument.matches("\\d+,.*")) slots.add(slot(argument));
-            else paths.add(parsed(() -> Path.of(argument)));
+            else paths.add(absolutePath(argument));
         var all = StoppedVolume.move(volume(paths).pair(), slots).stream().map(QuorumSlot::toString).toList();
         if (json) json(SlotsChanged.newBuilder().addAllSlots(all));
         else print("quorum slots: %s", String.join("  ", all));
@@ -96,7 +96,7 @@ final class QuorumCommand extends StateCommand.Printing {
             case SlotChange.Replace(var replaced) -> replaced;
             case SlotChange.Remove _ -> null;
         };
-        var dir = environment().absolute(Path.of(rest.getFirst()));
+        var dir = absolutePath(rest.getFirst());
         SlotsChanged changed;
         try {
             var node = NodeClient.mountedAt(environment(), dir);
