@@ -1,8 +1,11 @@
 package dev.cairn.it;
 
+import dev.cairn.linux.ProcFiles;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
+import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -19,6 +22,14 @@ class NodeEndTest {
                     MOUNT="$C mount -o state=$T/state,quorum_slot_nr=0,metadev_path=$T/meta $T/data $T/mnt"
                     """ + script).orFail();
         }
+    }
+
+    @Test
+    void a_node_that_is_killed_while_a_notice_waits_for_a_page_ends_without_help() throws IOException {
+        Assumptions.assumeFalse(ProcFiles.text(Path.of("/proc/self/stack")).isEmpty(), "needs root and the kernel's stacks");
+        TestVolume.run(Duration.ofMinutes(6), Map.of("CAIRN", TestVolume.launcher()),
+                TestVolume.repositoryRoot().resolve("it-tests/bench/kills.py").toString(), "1", "--worst", "--listen",
+                "127.0.0.1:" + Scratch.freePort()).orFail();
     }
 
     @Test

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.mount;
 
 import dev.cairn.block.Threads;
+import dev.cairn.linux.FuseControl;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountCalls;
 import dev.cairn.linux.MountNamespaces;
@@ -35,8 +36,9 @@ final class FuseMount {
     private final int fd;
     private final String fusermount;        // null: mounted by mount(2)
     private final String device;            // as the mount table has it
-    /// Negative where fusectl is not mounted. It is opened now, because the number may be another connection's when it is needed.
+    /// Negative without fusectl. It is opened now, because the number may be another connection's when it is needed.
     private int abortFile;
+    private final MountWatchdog watchdog;
 
     FuseMount(Path point, int fd, String fusermount) {
         this(point, fd, fusermount, MountTable.read().at(point).map(MountTable.Entry::device).orElse(""));
@@ -47,8 +49,8 @@ final class FuseMount {
         this.fd = fd;
         this.fusermount = fusermount;
         this.device = device;
-        abortFile = device.isEmpty() ? -Libc.ENOENT
-                : Libc.open("/sys/fs/fuse/connections/" + device.split(":")[1] + "/abort", Libc.O_WRONLY | Libc.O_CLOEXEC);
+        abortFile = device.isEmpty() ? -Libc.ENOENT : FuseControl.openAbortFile(device.split(":")[1]);
+        watchdog = new MountWatchdog(abortFile);
     }
 
     /// Mounts, after removing what a killed node has left at the same place.
@@ -192,6 +194,16 @@ final class FuseMount {
 
     // ---- while mounted
 
+    synchronized void startWatchdog() {
+        if (abortFile >= 0) watchdog.start();
+        else log.warn("{}: cannot open the abort file in /sys/fs/fuse/connections ({}), so this node may hang if it is killed; mount fusectl there",
+                point, Libc.reason(-abortFile));
+    }
+
+    void stopWatchdog() {
+        watchdog.close();
+    }
+
     /// As [Libc.Stat] has it; 0 when the mount is not there.
     long device() {
         if (device.isEmpty()) return 0;
@@ -289,6 +301,7 @@ final class FuseMount {
 
     /// The connection has ended.
     synchronized void closeAbortFile() {
+        stopWatchdog();
         if (abortFile >= 0) Libc.close(abortFile);
         abortFile = -Libc.EBADF;
     }

@@ -198,6 +198,7 @@ public final class FuseSession {
     }
 
     private void serve() throws IOException {
+        mount.startWatchdog();
         readers.start(readersLeft.get());
         if (cpuLatency != null) cpuLatency.start();
         try {
@@ -224,6 +225,11 @@ public final class FuseSession {
         session.serve();
         session.ended.thenAccept(onEnd);
         return session;
+    }
+
+    /// For a paused session, which sends no notice. execve(2) ends the main thread, and the watchdog would take that for a death.
+    public void leaveToSuccessor() {
+        mount.stopWatchdog();
     }
 
     /// Takes away a saved mount that nobody will serve.

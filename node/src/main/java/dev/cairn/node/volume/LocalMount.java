@@ -204,6 +204,7 @@ public final class LocalMount {
 
     /// Says farewell to the server, and leaves the kernel's side to a successor. The programs' changes are committed already.
     public void leaveMounted() {
+        session.leaveToSuccessor();
         ordered = true;
         sessionEnded();
         if (!Threads.await(ended, STOPPED_WITHIN)) LOG.warn("{}: the server has not heard the mount's farewell", mount.dir());

@@ -21,11 +21,12 @@ import java.util.concurrent.TimeUnit;
 
 /// What a killed node leaves behind: a mount point at which every call fails with "transport endpoint is not connected".
 final class StaleMounts {
-    private static final Duration ENDS_WITHIN = Duration.ofSeconds(30);
+    private static final Duration ENDS_WITHIN = Duration.ofSeconds(30), WATCHDOG_WITHIN = Duration.ofSeconds(5);
 
     private StaleMounts() {}
 
-    /// Ends killed nodes that hang. Their devices and ports are free then, and who waited for them gets an error. Only root can do that;
+    /// Ends killed nodes that hang without a watchdog.
+    /// Their devices and ports are free then, and who waited for them gets an error. Only root can do that;
     /// others are told what root has to do.
     static void release(Environment environment, Progress progress) throws IOException {
         // Without a configuration in its state directory it was started by `cairn node` of Cairn 0.2, and will be again.
@@ -38,6 +39,7 @@ final class StaleMounts {
     static void release(Environment environment, StateDirectory state, List<NodeConfig.Mount> mounts, Progress progress) {
         if (!state.killedNodeHangs()) return;
         if (!ThisUser.isRoot()) {
+            if (progress.await(WATCHDOG_WITHIN, () -> "waiting for the killed node to end", () -> !state.nodeAlive())) return;
             for (var mount : mounts) environment.err().printf("cairn: the node of %1$s was killed and cannot end; as root: umount -f %1$s%n", mount.dir());
             return;
         }
