@@ -25,6 +25,20 @@ class NodeEndTest {
     }
 
     @Test
+    void a_training_run_ends_with_its_launcher() throws IOException {
+        run("""
+                mkdir $T/tmp
+                cp "$(dirname $C)/node/target/cairn-node.jar" $T
+                CAIRN_JAR=$T/cairn-node.jar TMPDIR=$T/tmp $C prepare &
+                until ls $T/tmp/*/*/state/running.json; do kill -0 $!; sleep 0.5; done
+                kill $!
+                wait $! || [ $? = 143 ]
+                if grep -ls "tmpdir[=]$T" /proc/[0-9]*/cmdline | grep . || grep $T /proc/mounts; then exit 1; fi
+                rmdir $T/tmp
+                """);
+    }
+
+    @Test
     void a_node_that_is_killed_while_a_notice_waits_for_a_page_ends_without_help() throws IOException {
         Assumptions.assumeFalse(ProcFiles.text(Path.of("/proc/self/stack")).isEmpty(), "needs root and the kernel's stacks");
         TestVolume.run(Duration.ofMinutes(6), Map.of("CAIRN", TestVolume.launcher()),

@@ -48,19 +48,22 @@ public final class NodeRunner {
     ///
     /// @param file that the configuration is from; a restart reads it again
     public static int run(NodeConfig config, Path file, Map<String, String> environment) {
-        return run(config, environment, new Handover(new StateDirectory(config.state()), file), _ -> {});
+        return run(config, environment, new Handover(new StateDirectory(config.state()), file), NodeRunner::onSignals, _ -> {});
     }
 
+    /// For a node inside another program, which keeps its own signals.
+    ///
     /// @param opened gets the node when its volume is open
     static int run(NodeConfig config, Map<String, String> environment, Consumer<Node> opened) {
-        return run(config, environment, new Handover(new StateDirectory(config.state())), opened);
+        return run(config, environment, new Handover(new StateDirectory(config.state())), _ -> {}, opened);
     }
 
     /// As [#run], after a restart.
     static int resume(StateDirectory state, Map<String, String> environment) throws IOException {
         var handover = new Handover(state);
         var config = handover.take();
-        return run(config, environment, handover, _ -> Threads.start("cairn-boot-files", () -> prepareNextStart(config, state, environment)));
+        return run(config, environment, handover, NodeRunner::onSignals,
+                _ -> Threads.start("cairn-boot-files", () -> prepareNextStart(config, state, environment)));
     }
 
     /// A restart may have brought other settings, another heap, and a version with other units.
@@ -74,7 +77,8 @@ public final class NodeRunner {
         }
     }
 
-    private static int run(NodeConfig config, Map<String, String> environment, Handover handover, Consumer<Node> opened) {
+    private static int run(NodeConfig config, Map<String, String> environment, Handover handover, Consumer<CompletableFuture<Node>> signals,
+            Consumer<Node> opened) {
         LogSetup.level(config.logLevel());
         var service = new ServiceManager(environment);
         service.starting(config.state());
@@ -94,7 +98,7 @@ public final class NodeRunner {
                 throw e;
             }
             var started = new CompletableFuture<Node>();
-            onSignals(started);
+            signals.accept(started);
             try (var node = Node.start(config, state, MountPoints.of(environment), handover, opened.andThen(started::complete))) {
                 service.ready(config.state());
                 logStart();
