@@ -74,6 +74,7 @@ public final class Calls implements RequestHandler {
     public final ReadOnlyMounts readOnlyMounts;
     final OlderKernel assumedKernel = OlderKernel.assumed();
     final StickyBit stickyBit = new StickyBit();
+    final OwnRenames ownRenames = new OwnRenames();
     public final Durability durability;
     public final KernelCache kernelCache;
     final FuseMetrics metrics;

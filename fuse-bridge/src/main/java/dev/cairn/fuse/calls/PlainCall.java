@@ -21,6 +21,8 @@ import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
+import java.util.ArrayList;
+import java.util.List;
 
 /// What one call of the file system answers: names and attributes. The table from opcode to that call is [#kindOf], [#look] and [#change].
 final class PlainCall implements Call {
@@ -42,6 +44,11 @@ final class PlainCall implements Call {
     /// A name that was looked up is not there.
     private boolean absent;
     private boolean created;
+    /// The directories that a rename has moved.
+    private List<OwnRenames.Move> moves = List.of();
+    /// Not null: a LOOKUP may be about the former name of this directory.
+    private OwnRenames.Move former;
+    private boolean hasMoved, isRevalidation, awaitsMove;
     /// The name that the request looks up, makes or renames, and the new name of a rename.
     private byte[] name, newName;
     private boolean tracksName, exchanges;
@@ -65,11 +72,21 @@ final class PlainCall implements Call {
 
     @Override
     public void serve() {
+        try {
+            answer();
+        } finally {
+            if (hasMoved) OwnRenames.finish(moves);
+        }
+    }
+
+    private void answer() {
         boolean durable = calls.durability.wants(buffer.opcode(), kind.hold() != Hold.READ);
         if (durable) request.mayWait();
         if (kind == OperationKind.READLINK) calls.accessTimes.read(request, kind, this::look, _ -> done());
         else if (kind.hold() == Hold.READ) request.read(kind, this::look, _ -> done());
         else runToEnd();
+        if (absent && former != null) lookUpAgainIfRevalidation();
+        if (awaitsMove) former.awaitEnd();
         if (kind == OperationKind.GETATTR && !request.isInSnapshot() && calls.coherence.names.isSuspect(buffer.node()))
             new NameValidation(request, calls.coherence.names).validate(buffer.node());
         if (moved != 0) calls.kernelCache.listingChanged(moved);
@@ -82,6 +99,12 @@ final class PlainCall implements Call {
             takeBack();
             throw e;
         }
+    }
+
+    private void lookUpAgainIfRevalidation() {
+        request.mayWait();
+        isRevalidation = OwnRenames.isRevalidating(buffer.pid());
+        if (isRevalidation) request.read(kind, this::look, _ -> done());
     }
 
     private void runToEnd() {
@@ -139,7 +162,7 @@ final class PlainCall implements Call {
         long node = buffer.node();
         switch (buffer.opcode()) {
             case LOOKUP -> {
-                var inode = Namespace.find(tx, node, entryName(0));
+                var inode = lookUp(tx);
                 absent = inode == null;
                 if (inode != null) buffer.replyEntry(inode);
             }
@@ -153,6 +176,25 @@ final class PlainCall implements Call {
             default -> throw new IllegalStateException("opcode " + buffer.opcode() + " has a kind but no call");
         }
         return outcome;
+    }
+
+    /// Null when there is no such name.
+    private Inode lookUp(ReadTx tx) {
+        former = request.isInSnapshot() ? null : calls.ownRenames.find(buffer);
+        awaitsMove = false;
+        if (former != null) {
+            boolean overlaps = former.overlaps(request);
+            // Only a rename can take the terminator from a name, so this proves a revalidation too.
+            boolean isTorn = !buffer.hasName(0);
+            if (overlaps || isTorn || (isRevalidation && former.isLatest(tx))) {
+                awaitsMove = overlaps && former.lingers;
+                if (awaitsMove) request.mayWait();
+                tracksName = false;
+                buffer.trackNames(false);
+                return Attributes.get(tx, former.ino);
+            }
+        }
+        return Namespace.find(tx, buffer.node(), entryName(0));
     }
 
     private Inode attributes(ReadTx tx) {
@@ -324,9 +366,15 @@ final class PlainCall implements Call {
             requireJudged(StickyBit.ifProtected(buffer, tx, fromDir, Namespace.lookup(tx, toDir, to)),
                     StickyBit.ifProtected(buffer, tx, toDir, target));
         }
+        var source = Namespace.lookup(tx, toDir, to);
+        var exchanged = exchanges ? Namespace.lookup(tx, fromDir, from) : null;
+        moves = new ArrayList<>();
+        if (source.isDirectory()) moves.add(new OwnRenames.Move(source, Attributes.get(tx, fromDir), from, to, exchanges));
+        if (exchanges && exchanged.isDirectory()) moves.add(new OwnRenames.Move(exchanged, Attributes.get(tx, toDir), to, from, true));
+        if (!moves.isEmpty() && moves.getFirst().lingers) request.mayWait();
         if (toDir == fromDir) return;
-        moved = directoryNumber(Namespace.lookup(tx, toDir, to));
-        if (exchanges) movedBack = directoryNumber(Namespace.lookup(tx, fromDir, from));
+        moved = directoryNumber(source);
+        if (exchanges) movedBack = directoryNumber(exchanged);
         // Telling the kernel of a new parent may wait.
         if (moved != 0 || movedBack != 0) request.mayWait();
     }
@@ -375,6 +423,8 @@ final class PlainCall implements Call {
                 calls.reclaimer.nameRemoved();
             }
             case RENAME, RENAME2 -> {
+                hasMoved = !moves.isEmpty();
+                moves.forEach(calls.ownRenames::add);
                 calls.reclaimer.nameRemoved();
                 calls.known.namesGiven(buffer.node());
                 calls.known.namesGiven(buffer.argU64(RENAME_NEW_DIR));

@@ -176,6 +176,10 @@ public final class RequestBuffer implements DirectorySink {
         return in.get(U64, argumentsAt + at);
     }
 
+    public boolean hasName(int at) {
+        return nameLength(in, argumentsAt + at, end) >= 0;
+    }
+
     /// The NUL-terminated name at `at` of the arguments.
     public byte[] name(int at) {
         int length = nameLength(in, argumentsAt + at, end);
