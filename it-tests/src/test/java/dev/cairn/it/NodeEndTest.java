@@ -25,6 +25,23 @@ class NodeEndTest {
     }
 
     @Test
+    void the_mount_point_names_a_node_that_works_hangs_or_has_stopped() throws IOException {
+        run("C=" + ResidentCommands.script() + "\n" + """
+                $C mkfs -Q 0,127.0.0.1,$PORT $T/meta $T/data
+                $MOUNT
+                ln -s mnt $T/link
+                pid=$($C status --json $T/link | python3 -c 'import json, sys; print(json.load(sys.stdin)["pid"])')
+                kill -STOP $pid
+                said=$($C status $T/mnt || true)
+                kill -CONT $pid
+                grep "not-answering: the node with pid $pid" <<<"$said"
+                $C down $T/mnt | grep 'everything is committed'
+                $C status $T/mnt | grep not-running
+                $C down $T 2>&1 | grep 'is not the mount point'
+                """);
+    }
+
+    @Test
     void a_training_run_ends_with_its_launcher() throws IOException {
         run("""
                 mkdir $T/tmp

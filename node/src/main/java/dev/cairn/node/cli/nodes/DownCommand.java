@@ -9,10 +9,12 @@ import dev.cairn.node.status.Condition;
 import dev.cairn.node.systemd.BootUnit;
 import java.io.IOException;
 import java.net.SocketTimeoutException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
 
 @Command(name = "down",
         description = {"Unmounts a volume, commits everything, and stops its node.", "",
@@ -29,8 +31,12 @@ final class DownCommand extends StateCommand {
     @Option(names = "--no-at-boot", description = "Also undo the option --at-boot of 'up', so that the node stays down.")
     boolean notAtBoot;
 
+    @Parameters(paramLabel = "DIR", arity = "0..1", description = "The mount point, instead of --state.")
+    Path dir;
+
     @Override
     public void run() throws IOException {
+        chooseNodeAt(dir);
         if (timeoutSeconds < 1) throw usage("--timeout is " + timeoutSeconds + ": want at least 1");
         var state = state();
         if (!state.exists()) throw new CommandFailure("there is no volume in " + state.dir(), null, Cairn.NOT_RUNNING);

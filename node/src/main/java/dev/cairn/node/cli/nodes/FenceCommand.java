@@ -6,6 +6,7 @@ import dev.cairn.node.config.RunningNodes;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -24,8 +25,11 @@ import picocli.CommandLine.Parameters;
 final class FenceCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);
 
-    @Parameters(paramLabel = "RID", arity = "0..1", description = "The machine's mount, as 'cairn status' shows it.")
+    @Parameters(index = "0", paramLabel = "RID", arity = "0..1", description = "The machine's mount, as 'cairn status' shows it.")
     String ridArgument;
+
+    @Parameters(index = "1", paramLabel = "DIR", arity = "0..1", description = "The mount point of the node to ask. Default: any node.")
+    Path dir;
 
     @Option(names = "--slot", paramLabel = "NR", description = "The machine's quorum slot, instead of RID.")
     Integer slot;
@@ -37,6 +41,10 @@ final class FenceCommand extends Cairn.Subcommand {
 
     @Override
     public void run() throws IOException {
+        if (slot != null && dir == null && ridArgument != null && !ridArgument.matches("\\p{XDigit}+")) {
+            dir = Path.of(ridArgument);
+            ridArgument = null;
+        }
         if ((ridArgument == null) == (slot == null)) {
             throw usage("want either RID or --slot");
         }
@@ -93,7 +101,8 @@ final class FenceCommand extends Cairn.Subcommand {
     /// Prefers a node that has heard from the server just now.
     private List<Node> oneNodeOfEachVolume() throws IOException {
         var answering = new ArrayList<Node>();
-        for (var state : RunningNodes.of(environment().variables()).list()) {
+        for (var state : dir == null ? RunningNodes.of(environment().variables()).list()
+                : List.of(NodeClient.stateAt(environment(), environment().absolute(dir)))) {
             try {
                 var client = state.running().map(NodeClient::new);
                 if (client.isPresent()) {

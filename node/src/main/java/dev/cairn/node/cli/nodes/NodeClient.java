@@ -4,6 +4,8 @@ import com.google.protobuf.Message;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.config.MountPoints;
+import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.status.NodeStatus;
@@ -23,9 +25,12 @@ import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /// Talks to a running node through its admin HTTP. (HttpURLConnection because it starts in a tenth of the time of the
 /// newer client, and a command lives no longer than that.)
@@ -52,17 +57,49 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
     /// The node of this user that serves the mount which `path` is in.
     static Optional<StateDirectory> servingAround(Environment environment, Path path) throws IOException {
         var table = MountTable.read();
-        return serving(environment, mount -> path.startsWith(mount) || table.sameFileSystem(mount).stream().anyMatch(bound -> path.startsWith(bound.dir())));
+        var around = serving(environment, mount -> path.startsWith(mount) || table.sameFileSystem(mount).stream().anyMatch(bound -> path.startsWith(bound.dir())));
+        return around.isPresent() ? around : at(environment, path).filter(StateDirectory::nodeAlive);
     }
 
-    /// As [#serving], running; `dir` may also be a bind mount.
-    ///
-    /// @throws CommandFailure when there is none, or when it belongs to somebody else
+    /// The node of this user whose mount point, or a bind mount of it, is `dir`. The node may be starting, hanging or stopped, and the
+    /// mount is asked nothing.
+    private static Optional<StateDirectory> at(Environment environment, Path dir) throws IOException {
+        var real = MountPoints.withoutLinks(dir);
+        var table = MountTable.read();
+        var same = Stream.concat(Stream.of(dir, real),
+                table.sameFileSystem(real).stream().filter(MountTable.Entry::isCairn).map(MountTable.Entry::dir)).toList();
+        Predicate<Path> isMeant = mount -> same.contains(mount) || same.contains(MountPoints.withoutLinks(mount));
+        var answering = serving(environment, isMeant);
+        if (answering.isPresent()) return answering;
+        var others = new ArrayList<StateDirectory>();
+        for (var mount : same) MountPoints.of(environment.variables()).find(mount).map(MountPoints.Entry::state).ifPresent(others::add);
+        others.addAll(RunningNodes.of(environment.variables()).list());
+        return others.stream().distinct().filter(state -> configuredMounts(state).anyMatch(isMeant))
+                .min(Comparator.comparing(state -> !state.nodeAlive()));
+    }
+
+    private static Stream<Path> configuredMounts(StateDirectory state) {
+        try {
+            return NodeConfig.load(state.config()).mounts().stream().map(NodeConfig.Mount::dir);
+        } catch (NodeConfig.Invalid _) {
+            return Stream.empty();    // another node's file, perhaps of a newer version, must not stop this command
+        }
+    }
+
+    /// As [#at], and fails if there is none.
+    static StateDirectory stateAt(Environment environment, Path dir) throws IOException {
+        return at(environment, dir).orElseThrow(() -> noNode(dir));
+    }
+
+    /// As [#stateAt], for a node that runs.
     static NodeClient mountedAt(Environment environment, Path dir) throws IOException {
-        var same = MountTable.read().sameFileSystem(dir).stream().map(MountTable.Entry::dir).toList();
-        return new NodeClient(serving(environment, mount -> mount.equals(dir) || same.contains(mount)).flatMap(StateDirectory::running).orElseThrow(() -> new CommandFailure(MountTable.read().cairnAt(dir)
+        return new NodeClient(stateAt(environment, dir).running().orElseThrow(() -> noNode(dir))).through(dir);
+    }
+
+    private static CommandFailure noNode(Path dir) {
+        return new CommandFailure(MountTable.read().cairnAt(dir)
                 ? "no node of this user answers for " + dir + ": if 'cairn status' shows one that is starting or busy, try again; otherwise run the "
-                        + "command as the mount's owner" : dir + " is not the mount point of a Cairn volume"))).through(dir);
+                        + "command as the mount's owner" : dir + " is not the mount point of a Cairn volume");
     }
 
     private static Optional<StateDirectory> serving(Environment environment, Predicate<Path> mount) throws IOException {

@@ -114,9 +114,8 @@ final class RestartCommand extends StateCommand {
         if (Stream.of(dir, config, stateOption).filter(Objects::nonNull).count() > 1) {
             throw usage("want only one of DIR, --state and --config");
         }
-        if (dir != null) {
-            stateOption = Path.of(NodeClient.mountedAt(environment(), environment().absolute(dir)).status().report().getState());
-        } else if (config != null) {
+        chooseNodeAt(dir);
+        if (config != null) {
             stateOption = NodeConfig.load(environment().absolute(config)).state();
         }
     }

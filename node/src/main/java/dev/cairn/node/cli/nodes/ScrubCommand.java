@@ -1,9 +1,11 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.linux.MountTable;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.NodeStatus;
@@ -29,6 +31,9 @@ final class ScrubCommand extends Cairn.Group {
     abstract static class Action extends VolumeCommand.AtDir {
         NodeClient node() throws IOException {
             var at = mount();
+            if (MountTable.read().cairnAt(MountPoints.withoutLinks(at))) {
+                return NodeClient.mountedAt(environment(), at);
+            }
             stat(at);
             return new NodeClient(NodeClient.servingAround(environment(), at.toRealPath()).flatMap(StateDirectory::running).orElseThrow(
                     () -> new CommandFailure("no node of this user serves " + at + "; 'cairn status' shows what is mounted")))

@@ -26,6 +26,15 @@ abstract class StateCommand extends Cairn.Subcommand {
         return new StateDirectory(stateOption == null ? environment.defaultState() : environment.absolute(stateOption));
     }
 
+    /// Lets a mount point stand for --state.
+    ///
+    /// @param dir null when none is given
+    void chooseNodeAt(Path dir) throws IOException {
+        if (dir == null) return;
+        if (stateOption != null) throw usage("want DIR or --state, not both");
+        stateOption = NodeClient.stateAt(environment(), environment().absolute(dir)).dir();
+    }
+
     /// The devices to write to: the two that are given, or those of the state directory.
     NodeConfig.Volume volume(List<Path> given) throws IOException {
         if (given.size() == 2) return new NodeConfig.Devices(environment().absolute(given.get(0)), environment().absolute(given.get(1)));

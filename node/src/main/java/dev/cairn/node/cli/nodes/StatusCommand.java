@@ -9,17 +9,23 @@ import dev.cairn.node.member.HistoryFile;
 import dev.cairn.node.status.Condition;
 import dev.cairn.proto.NodeReport;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Parameters;
 
 @Command(name = "status",
         description = {"Shows the nodes on this machine and their clusters: slots, mounts, space, snapshots, scrubs, tiers, problems and remedies.", "",
             "Exits with 0 when these nodes are well, 1 when something is wrong with one, 3 when no node runs."})
 final class StatusCommand extends StateCommand.Printing {
+    @Parameters(paramLabel = "DIR", arity = "0..1", description = "The mount point, instead of --state.")
+    Path dir;
+
     @Override
     public void run() throws IOException {
+        chooseNodeAt(dir);
         var running = stateOption == null ? RunningNodes.of(environment().variables()).list() : List.<StateDirectory>of();
         var nodes = running.isEmpty() ? stoppedNodes() : Stream.concat(running.stream(), killedNodes()).distinct().toList();
         for (var node : nodes) {
