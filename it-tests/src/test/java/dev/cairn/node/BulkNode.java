@@ -34,6 +34,7 @@ public final class BulkNode {
         var config = NodeConfig.load(new StateDirectory(Path.of(args[0])).config());
         var node = new CompletableFuture<Node>();
         Thread.currentThread().setUncaughtExceptionHandler((_, why) -> System.out.println("bulk: " + why));
+        NodeRunner.onSignals(node);
         Thread.ofPlatform().start(() -> System.exit(NodeRunner.run(config, System.getenv(), node::complete)));
         var registered = LocalMount.class.getDeclaredField("registered");
         registered.setAccessible(true);

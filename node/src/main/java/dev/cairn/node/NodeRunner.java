@@ -159,7 +159,7 @@ public final class NodeRunner {
     // TERM is what service managers send and INT what a terminal does; the end of a login brings TERM and HUP.
     // All end the node in good order. The first one starts
     // that, the second finds it under way. Heard from before the first mount on, for whoever sees one may use it.
-    private static void onSignals(CompletableFuture<Node> started) {
+    static void onSignals(CompletableFuture<Node> started) {
         var stopping = new AtomicBoolean();
         for (var name : new String[] {"TERM", "INT", "HUP"}) {
             Signal.handle(new Signal(name), signal -> {
