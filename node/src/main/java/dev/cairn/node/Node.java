@@ -25,6 +25,7 @@ import dev.cairn.node.systemd.TierAgents;
 import dev.cairn.node.volume.LocalMount;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.NodeReport;
+import dev.cairn.proto.NodeSummary;
 import dev.cairn.text.Reason;
 import dev.cairn.text.Redaction;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
@@ -96,7 +97,7 @@ final class Node implements ManagedNode, AutoCloseable {
             var volume = LocalVolume.open(config, state, node.meters, node::ended);
             node.volume = volume;
             LOG.info("volume {} on {}, {}", volume.devices().label().fsidText(), config.volume().source(), volume.server().where());
-            node.cluster = new ClusterWatch(volume, new VolumeHealth(volume, node.meters), node::status, node::advice);
+            node.cluster = new ClusterWatch(volume, new VolumeHealth(volume, node.meters), node::status, node::advice, node::addToSummary);
             node.cluster.start();
             new NodeMetrics(node).bind();
             node.history.start();
@@ -299,6 +300,7 @@ final class Node implements ManagedNode, AutoCloseable {
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
                 .ifPresent(copies -> conditions.addAll(copies.conditions()));
         Optional.ofNullable(cluster).flatMap(ClusterWatch::scrubOverdue).ifPresent(conditions::add);
+        Optional.ofNullable(cluster).flatMap(ClusterWatch::copiesOverdue).ifPresent(conditions::add);
         Optional.ofNullable(cluster).map(ClusterWatch::tierConditions).ifPresent(conditions::addAll);
         Worker.all().stream().filter(worker -> worker.state() == Worker.State.FAILED).forEach(worker -> conditions.add(new Condition(
                 Condition.Name.TASK_FAILED, Redaction.withDetails("the task " + worker.name() + " keeps failing", worker.failure().orElseThrow()))));
@@ -309,6 +311,15 @@ final class Node implements ManagedNode, AutoCloseable {
         else if (dir == null && !config.mounts().isEmpty())
             conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted" + (cluster == null ? "" : cluster.departure.waitText())));
         return new NodeStatus(advice().complete(NodeStatus.of(report, conditions).report().toBuilder()).build());
+    }
+
+    private void addToSummary(NodeSummary.Builder summary) {
+        summary.addAllUnchecked(host.unchecked());
+    }
+
+    @Override
+    public void clearSmart() throws IOException {
+        host.clearSmart();
     }
 
     /// A node's sound disks are out until it has reported them, and that is part of its start.

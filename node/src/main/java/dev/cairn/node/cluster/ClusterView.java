@@ -196,7 +196,14 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
             unknown.add("no report has come from %s, so the waits and conditions there are unknown; reports do not pass nodes of Cairn 0.2"
                     .formatted(String.join(", ", unheard)));
         }
+        unknown.addAll(unchecked(summaries));
         return unknown;
+    }
+
+    /// The checks that the running nodes cannot make.
+    public static List<String> unchecked(List<NodeSummary> summaries) {
+        return summaries.stream().filter(NodeSummaries::isCurrent)
+                .flatMap(node -> node.getUncheckedList().stream().map(what -> "on %s, %s".formatted(node.getNode(), what))).toList();
     }
 
     private static String health(ClusterReport.Builder report) {
@@ -204,6 +211,7 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
             return "failed";
         }
         boolean well = report.getConditionsCount() == 0 && report.getServerAnswers()
+                && report.getNodesList().stream().noneMatch(node -> node.getState().equals("stale"))
                 && report.getMountsList().stream().allMatch(mount -> mount.getState().equals("serving"));
         return well ? "ok" : "warning";
     }

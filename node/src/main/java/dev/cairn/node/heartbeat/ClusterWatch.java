@@ -27,6 +27,7 @@ import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.access.NodeService;
 import dev.cairn.quorum.access.NodeSummaries;
+import dev.cairn.text.Ages;
 import dev.cairn.transaction.mount.MountStatus;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -39,6 +40,7 @@ import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -58,6 +60,7 @@ public final class ClusterWatch implements AutoCloseable {
     private static final Duration FAREWELL_WITHIN = Duration.ofMillis(300);
     /// A cluster asks for its copies every second, and any other volume at each refresh.
     private static final Duration CLUSTER_COPIES_CURRENT = Duration.ofSeconds(5);
+    private static final Duration COPIES_OVERDUE = Duration.ofMinutes(5);
     /// A busy mount always has shorter waits.
     private static final Duration WAIT_MIN = Duration.ofSeconds(1);
 
@@ -72,6 +75,8 @@ public final class ClusterWatch implements AutoCloseable {
     private final VolumeHealth health;
     private final Supplier<NodeStatus> status;
     private final Supplier<Advice> advice;
+    private final Consumer<NodeSummary.Builder> additions;
+    private final long startedNanos = System.nanoTime();
     private final String howToStart;
     private final NodeSummaries summaries;
     private final DiskReports disks;
@@ -93,7 +98,9 @@ public final class ClusterWatch implements AutoCloseable {
     // Guarded by this.
     private boolean closed;
 
-    public ClusterWatch(LocalVolume volume, VolumeHealth health, Supplier<NodeStatus> status, Supplier<Advice> advice) {
+    public ClusterWatch(LocalVolume volume, VolumeHealth health, Supplier<NodeStatus> status, Supplier<Advice> advice,
+            Consumer<NodeSummary.Builder> additions) {
+        this.additions = additions;
         this.volume = volume;
         this.health = health;
         this.status = status;
@@ -215,6 +222,13 @@ public final class ClusterWatch implements AutoCloseable {
         return copies.flatMap(last -> scrubs.overdue(last.report));
     }
 
+    /// The conditions of devices and copies end with the server's answers, which must not look like health.
+    public Optional<Condition> copiesOverdue() {
+        var age = Duration.ofNanos(System.nanoTime() - copies.map(Copies::atNanos).orElse(startedNanos));
+        return age.compareTo(COPIES_OVERDUE) < 0 || volume.devices().label().format() < Formats.V4 ? Optional.empty() : Optional.of(
+                new Condition(Condition.Name.CHECK_OVERDUE, "the server has not reported on the devices for " + Ages.text(age)));
+    }
+
     public List<Condition> tierConditions() {
         return volume.mounted().isEmpty() ? List.of() : tiers.conditions(server.map(Heard::seen));
     }
@@ -239,6 +253,7 @@ public final class ClusterWatch implements AutoCloseable {
         var described = view(report).copies().toBuilder().setScrubEveryDays(scrubs.everyDays(report));
         disks.addTo(described, report, summaries.all());
         usage.addTo(described);
+        described.addAllUnchecked(ClusterView.unchecked(summaries.all()));
         return described.build();
     }
 
@@ -294,6 +309,7 @@ public final class ClusterWatch implements AutoCloseable {
             summary.setSlot(own.getSlot()).addAllSlots(health.slots()).setHowToStart(advice.get().complete(howToStart));
         }
         departure.addTo(summary);
+        additions.accept(summary);
         copies.ifPresent(last -> summary.putAllDisks(disks.own(last.report)));
         long nowSeconds = Instant.now().getEpochSecond();
         volume.mounted().ifPresent(mount -> {

@@ -6,30 +6,27 @@ import dev.cairn.block.Wipefs;
 import dev.cairn.block.Worker;
 import dev.cairn.linux.ChildProcess;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.ThisUser;
 import dev.cairn.node.status.Condition;
+import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /// Looks after the machine around a node: its log, its system disk, what lies below its mount, and what the system's tools say of its
 /// disks. Any of these may hang, so `status` reads only the last results.
 @NullMarked
 public final class HostMonitor implements AutoCloseable {
-    private static final Logger LOG = LoggerFactory.getLogger(HostMonitor.class);
     private static final Duration INTERVAL = Duration.ofSeconds(5);
     private static final Duration DISKS_INTERVAL = Duration.ofMinutes(30);
-    private static final Duration SMART_WITHIN = Duration.ofMinutes(1);
+    private static final Duration SYSTEM_OVERDUE = Duration.ofMinutes(2);
     /// A disk is full when it has less than both of these free.
     private static final long FREE_BYTES_MIN = 1L << 30;
     private static final double FREE_SHARE_MIN = 0.05;
@@ -39,17 +36,20 @@ public final class HostMonitor implements AutoCloseable {
     private final Supplier<List<Path>> devices;
     private final Worker system = new Worker("system-disk", INTERVAL, this::lookAtSystem);
     private final Worker disks = new Worker("disk-health", DISKS_INTERVAL, this::lookAtDisks);
-    private final Map<String, SmartReport> firstReports = new HashMap<>();
+    private final SmartWatch smart;
     private List<Path> seenDevices = List.of();
     /// Nothing new can get below a mount, so one that hides nothing is looked at once.
     private volatile boolean mayHideFiles = true;
     private volatile List<Condition> ofSystem = List.of();
     private volatile List<Condition> ofDisks = List.of();
+    private volatile List<String> uncheckedDisks = List.of();
+    private volatile Optional<String> uncheckedMountPoint = Optional.empty();
 
     public HostMonitor(StateDirectory state, Supplier<Optional<Path>> mountPoint, Supplier<List<Path>> devices) {
         this.state = state;
         this.mountPoint = mountPoint;
         this.devices = devices;
+        smart = new SmartWatch(state);
     }
 
     public void start() {
@@ -58,12 +58,32 @@ public final class HostMonitor implements AutoCloseable {
     }
 
     public void mounted() {
+        uncheckedMountPoint = Optional.empty();
         mayHideFiles = true;
         system.wake();
     }
 
     public List<Condition> conditions() {
-        return Stream.concat(ofSystem.stream(), ofDisks.stream()).toList();
+        return Stream.of(ofSystem, smart.conditions(), ofDisks, overdue(system, SYSTEM_OVERDUE), overdue(disks, DISKS_INTERVAL))
+                .flatMap(List::stream).toList();
+    }
+
+    private static List<Condition> overdue(Worker check, Duration after) {
+        var status = check.status();
+        var lasts = Duration.ofNanos(System.nanoTime() - status.sinceNanos());
+        return status.state() != Worker.State.BUSY || lasts.compareTo(after) < 0 ? List.of() : List.of(
+                new Condition(Condition.Name.CHECK_OVERDUE, "the check %s has hung for %s".formatted(status.name(), Ages.text(lasts))));
+    }
+
+    /// A sentence for each check that cannot run on this machine.
+    public List<String> unchecked() {
+        return Stream.concat(smart.unwatched(), Stream.concat(uncheckedDisks.stream(), uncheckedMountPoint.stream())).toList();
+    }
+
+    /// See [SmartWatch#clear].
+    public void clearSmart() throws IOException {
+        smart.clear();
+        disks.wake();
     }
 
     private void lookAtSystem() throws IOException {
@@ -90,45 +110,37 @@ public final class HostMonitor implements AutoCloseable {
 
     private boolean hidesFiles(Path dir) {
         try {
-            mayHideFiles = mayHideFiles && new BareMountPoint(dir).hidesFiles();
+            mayHideFiles = mayHideFiles && ThisUser.isRoot() && new BareMountPoint(dir).hidesFiles();
         } catch (IOException e) {
-            LOG.debug("cannot look below {}: {}", dir, e.getMessage());
+            uncheckedMountPoint = Optional.of("%s is not checked for hidden files: %s".formatted(dir, e.getMessage()));
             mayHideFiles = false;
         }
         return mayHideFiles;
     }
 
     private void lookAtDisks() throws IOException {
-        var blockDevices = devices.get().stream().filter(device -> !DiskIdentity.drives(device).isEmpty()).toList();
-        var found = new ArrayList<Condition>();
-        for (var drive : blockDevices.stream().flatMap(device -> DiskIdentity.drives(device).stream()).distinct().toList()) {
-            smartReport(drive).ifPresent(report -> {
-                var name = "%s (serial %s)".formatted(drive, report.serial());
-                var signs = report.decaySince(firstReports.computeIfAbsent(name, _ -> report));
-                if (!signs.isEmpty()) {
-                    found.add(new Condition(Condition.Name.DISK_DECAYING, name + " reports " + String.join(", ", signs)));
-                }
-            });
+        var open = devices.get();
+        // A node that is still opening its devices keeps its warnings.
+        if (open.isEmpty()) {
+            return;
         }
-        blockDevices.forEach(device -> raidSignature(device).ifPresent(found::add));
-        ofDisks = found;
-    }
-
-    /// The exit code of smartctl is a set of findings, so only its output counts.
-    private static Optional<SmartReport> smartReport(Path drive) throws IOException {
-        var command = List.of("smartctl", "--json", "--info", "--health", "--attributes", "--log=error", drive.toString());
-        return ChildProcess.find("smartctl").isEmpty() ? Optional.empty() : Optional.of(ChildProcess.run(command, SMART_WITHIN))
-                .filter(result -> !result.late()).flatMap(result -> SmartReport.parse(result.output()));
+        var blockDevices = open.stream().filter(device -> !DiskIdentity.drives(device).isEmpty()).toList();
+        var unchecked = new ArrayList<String>();
+        ofDisks = blockDevices.stream().flatMap(device -> raidSignature(device, unchecked).stream()).toList();
+        uncheckedDisks = unchecked;
+        smart.update(blockDevices.stream().map(DiskIdentity::drives).flatMap(List::stream).distinct().map(SmartWatch::ask).toList());
     }
 
     /// Versions up to 0.4 took such disks as blank ones.
-    private static Optional<Condition> raidSignature(Path device) {
+    private static Optional<Condition> raidSignature(Path device, List<String> unchecked) {
+        if (ChildProcess.find("wipefs").isEmpty()) {
+            unchecked.add(device + " is not checked for RAID signatures: wipefs is not installed");
+        }
         try {
             return Wipefs.list(device.toString()).stream().filter(type -> type.endsWith("_raid_member")).findFirst()
                     .map(type -> new Condition(Condition.Name.RAID_SIGNATURE, "%s has a signature of type %s".formatted(device, type)));
         } catch (DeviceException e) {
-            // A disk that fails has conditions of its own.
-            LOG.info("cannot look for signatures: {}", e.getMessage());
+            unchecked.add(device + " is not checked for RAID signatures: " + e.getMessage());
             return Optional.empty();
         }
     }

@@ -32,7 +32,7 @@ public record Condition(Name name, String what, String action) {
         SERVER_TROUBLE(Severity.CRITICAL, "do what the message says; the log has details"),
         /// The mount has no server.
         SERVER_UNREACHABLE(Severity.CRITICAL, "no server answers: look at the log of the quorum slot's node"),
-        /// There is no quorum.
+        /// This node reaches no quorum.
         SLOTS_MISSING(Severity.CRITICAL, "start the missing nodes, or repair the network to them; the volume then continues by itself"),
         /// The slots refuse this node's secret.
         SECRET_REFUSED(Severity.CRITICAL, "give this node the volume's present secret; it then continues by itself"),
@@ -105,7 +105,12 @@ public record Condition(Name name, String what, String action) {
         BAD_BLOCKS(Severity.WARNING, "nothing is lost: run 'cairn scrub start DIR', and replace the disk if the number grows"),
         /// A disk reports its own decay through SMART.
         DISK_DECAYING(Severity.WARNING, "run 'cairn scrub start DIR'; if the disk is failing or its numbers grow, "
-                + "run 'cairn device replace NR PATH DIR' while it can still be read"),
+                + "run 'cairn device replace NR PATH DIR' while it can still be read. 'cairn device clear DIR' accepts the present numbers"),
+        /// A disk that used to answer SMART has stopped doing so.
+        SMART_UNREADABLE(Severity.WARNING, "look at the kernel's log for the disk, and try smartctl on it; "
+                + "'cairn device clear DIR' accepts that it is not watched"),
+        /// A check has had no result for minutes, so other conditions may be missing.
+        CHECK_OVERDUE(Severity.WARNING, "mend the other conditions first; otherwise look at the node's log and at the kernel's"),
         /// A former RAID may take a disk away at the next boot.
         RAID_SIGNATURE(Severity.WARNING, "before the next boot, stop the node and run wipefs -a on that device, which leaves Cairn's label; "
                 + "then start the node, and run 'cairn scrub start DIR'"),

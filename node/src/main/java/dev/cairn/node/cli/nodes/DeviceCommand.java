@@ -12,6 +12,7 @@ import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
+import dev.cairn.proto.OrderReply;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
@@ -35,7 +36,8 @@ import picocli.CommandLine.Parameters;
         description = {"Lists, adds, removes and replaces the devices of a volume, while it is mounted.", "",
             "See docs/operations/disks.md."},
         synopsisSubcommandLabel = "ACTION",
-        subcommands = {DeviceCommand.ListAll.class, DeviceCommand.Add.class, DeviceCommand.Remove.class, DeviceCommand.Replace.class})
+        subcommands = {DeviceCommand.ListAll.class, DeviceCommand.Add.class, DeviceCommand.Remove.class, DeviceCommand.Replace.class,
+            DeviceCommand.Clear.class})
 final class DeviceCommand extends Cairn.Group {
     private static final String DEVICES = "A device's number, its path on this machine, or a node for all its devices; or several, "
             + "with commas.";
@@ -167,11 +169,26 @@ final class DeviceCommand extends Cairn.Group {
             table(rows);
             copies.getDevicesList().stream().filter(device -> !device.getWhyOut().isEmpty())
                     .forEach(device -> print("device %d is out, because %s", device.getNr(), device.getWhyOut()));
+            copies.getUncheckedList().forEach(what -> print("%s", what));
             summary(copies);
         }
 
         private static String dashFor(String text) {
             return text.isEmpty() ? "-" : text;
+        }
+    }
+
+    @Command(name = "clear", description = {"Accepts what SMART has last said about this machine's disks.", "",
+            "Defects are counted from now on, and a disk that no longer answers counts as not watched."})
+    static final class Clear extends Cairn.Subcommand {
+        @Parameters(paramLabel = "DIR", description = "The mount point.")
+        Path dir;
+
+        @Override
+        public void run() throws IOException {
+            NodeClient.mountedAt(environment(), environment().absolute(dir))
+                    .order("/clear-smart", Duration.ofMinutes(1), OrderReply.newBuilder());
+            print("cleared; a disk that is failing, or has unreadable sectors or many defects, keeps its warning");
         }
     }
 
