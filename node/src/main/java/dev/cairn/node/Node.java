@@ -15,6 +15,8 @@ import dev.cairn.node.heartbeat.ClusterWatch;
 import dev.cairn.node.heartbeat.VolumeHealth;
 import dev.cairn.node.host.HostMonitor;
 import dev.cairn.node.layout.RescueDevices;
+import dev.cairn.node.notify.ConditionLog;
+import dev.cairn.node.notify.Notifier;
 import dev.cairn.node.restart.Handover;
 import dev.cairn.node.restart.Restart;
 import dev.cairn.node.status.Condition;
@@ -59,6 +61,9 @@ final class Node implements ManagedNode, AutoCloseable {
     private final TierAgents agents;
     private final Handover handover;
     private final HostMonitor host;
+    private final Optional<Notifier> notifier;
+    private final ConditionLog conditionLog = new ConditionLog();
+    private final Worker logger = new Worker("condition-log", Duration.ofSeconds(1), () -> conditionLog.observe(status().report().getConditionsList()));
     /// A restart has it alone. Unmounts share it, so that a lazy one can overtake one that waits.
     private final ReentrantReadWriteLock unmounting = new ReentrantReadWriteLock();
     final PrometheusMeterRegistry meters = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
@@ -81,6 +86,7 @@ final class Node implements ManagedNode, AutoCloseable {
         this.config = config;
         this.state = state;
         agents = new TierAgents(state);
+        notifier = Notifier.of(config);
         host = new HostMonitor(state, () -> Optional.ofNullable(wanted), () -> volume == null ? List.of() : volume.devices().paths());
     }
 
@@ -93,6 +99,9 @@ final class Node implements ManagedNode, AutoCloseable {
         try {
             node.http = node.startHttp();
             node.host.start();
+            node.logger.start();
+            node.notifier.ifPresent(notifier -> notifier.start(() -> node.cluster == null ? node.status().report() : node.cluster.glance().build(),
+                    () -> node.cluster == null ? List.of() : node.volume.summaries.all()));
             state.announce(ProcessHandle.current().pid(), node.http.address());
             var volume = LocalVolume.open(config, state, node.meters, node::ended);
             node.volume = volume;
@@ -297,6 +306,7 @@ final class Node implements ManagedNode, AutoCloseable {
         health.addFacts(report);
         var conditions = new ArrayList<>(health.conditions());
         conditions.addAll(host.conditions());
+        notifier.flatMap(Notifier::condition).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
                 .ifPresent(copies -> conditions.addAll(copies.conditions()));
         Optional.ofNullable(cluster).flatMap(ClusterWatch::scrubOverdue).ifPresent(conditions::add);
@@ -315,6 +325,12 @@ final class Node implements ManagedNode, AutoCloseable {
 
     private void addToSummary(NodeSummary.Builder summary) {
         summary.addAllUnchecked(host.unchecked());
+        notifier.map(Notifier::published).ifPresent(summary::setNotifier);
+    }
+
+    @Override
+    public void sendTestNotification() throws IOException {
+        notifier.orElseThrow(() -> new IOException("this node notifies nobody; 'cairn restart -o notify=root DIR' makes it mail root")).sendTest();
     }
 
     @Override
@@ -379,6 +395,8 @@ final class Node implements ManagedNode, AutoCloseable {
         history.close();
         agents.close();
         host.close();
+        logger.close();
+        notifier.ifPresent(Notifier::close);
         try {
             if (cluster != null && wanted == null) cluster.awaitOtherMounts();
             if (cluster != null) cluster.close();

@@ -9,6 +9,7 @@ import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.host.NodeLog;
+import dev.cairn.node.notify.Notifier;
 import dev.cairn.node.restart.Handover;
 import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.node.systemd.ServiceManager;
@@ -85,6 +86,7 @@ public final class NodeRunner {
         var state = new StateDirectory(config.state());
         long pid = ProcessHandle.current().pid();
         var nodes = config.volume() instanceof NodeConfig.Owned ? RunningNodes.of(environment).members() : RunningNodes.of(environment);
+        boolean hasStarted = false;
         try (var _ = lock(state, handover); handover) {
             rotateLog(state);
             state.withdraw();    // of a node that was killed
@@ -100,6 +102,7 @@ public final class NodeRunner {
             var started = new CompletableFuture<Node>();
             signals.accept(started);
             try (var node = Node.start(config, state, MountPoints.of(environment), handover, opened.andThen(started::complete))) {
+                hasStarted = true;
                 service.ready(config.state());
                 logStart();
                 service.watchUntil(node.end(), node::status);
@@ -113,7 +116,10 @@ public final class NodeRunner {
             } finally {
                 nodes.deregister(pid);
             }
-        } catch (IOException e) {
+        } catch (IOException | RuntimeException | Error e) {
+            if (!(e instanceof AlreadyRunning) && (!hasStarted || handover.isOrdered())) Notifier.startFailed(config, nodes.dir(), describe(e));
+            if (e instanceof RuntimeException unchecked) throw unchecked;
+            if (e instanceof Error error) throw error;
             throw new NodeConfig.Invalid(Advice.NONE.of(config).complete(describe(e)), e);
         }
     }
@@ -152,8 +158,15 @@ public final class NodeRunner {
         state.create();
         var lock = handover.isSuccessor() ? state.lockPatiently(SUCCESSOR_LOCK_WITHIN)
                 : state.isRestarting() ? Optional.<FileLock>empty() : state.lockPatiently(LOCK_WITHIN);
-        return lock.orElseThrow(() -> new IOException("another node runs with the state in " + state.dir()
-                + ": 'cairn status --state STATE' says what it does"));
+        return lock.orElseThrow(() -> new AlreadyRunning(state));
+    }
+
+    private static final class AlreadyRunning extends IOException {
+        private static final long serialVersionUID = 1;
+
+        AlreadyRunning(StateDirectory state) {
+            super("another node runs with the state in " + state.dir() + ": 'cairn status --state STATE' says what it does");
+        }
     }
 
     // TERM is what service managers send and INT what a terminal does; the end of a login brings TERM and HUP.

@@ -67,7 +67,7 @@ class NodeTest {
     private void start(boolean stopWhenUnmounted) throws Exception {
         node = Node.start(new NodeConfig(state.dir(), OptionalInt.of(0), new NodeConfig.Devices(state.metaImage(), state.dataImage()),
                 List.of(new NodeConfig.Mount(mount, false, false)), NodeConfig.Http.DEFAULT, stopWhenUnmounted, 0, NodeConfig.LogLevel.WARN,
-                Optional.empty()), state, new MountPoints(state.dir().resolve("mounts")), new Handover(state), _ -> {});
+                Optional.empty(), Optional.empty()), state, new MountPoints(state.dir().resolve("mounts")), new Handover(state), _ -> {});
         assertReady();
     }
 

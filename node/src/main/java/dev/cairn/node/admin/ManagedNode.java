@@ -25,6 +25,8 @@ public interface ManagedNode {
 
     void clearSmart() throws IOException;
 
+    void sendTestNotification() throws IOException;
+
     LocalVolume volume();
 
     NodeStatus status();

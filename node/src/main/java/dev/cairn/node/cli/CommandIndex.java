@@ -33,6 +33,7 @@ final class CommandIndex {
                     entry("invite", "Prints a token with which one more machine joins", "/archive"),
                     entry("retire", "Takes a machine out of the cluster", "/archive"),
                     entry("secret", "Prints or changes the volume's secret", "--new --dry-run /archive"),
+                    entry("notify", "Sends a test of the messages about problems", "--test /archive"),
                     entry("restart", "Restarts the node with the installed version, and keeps the mount", "/archive"),
                     entry("upgrade", "Raises the volume's format to the newest", "/archive")),
             section("Files",

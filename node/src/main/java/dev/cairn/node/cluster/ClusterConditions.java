@@ -13,6 +13,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /// Makes one list of the conditions of all nodes, in which each trouble stands once.
 public final class ClusterConditions {
@@ -33,6 +34,11 @@ public final class ClusterConditions {
     public static List<Condition> aboutSlots(NodeSummary slot) {
         return slot.getConditionsList().stream().flatMap(found -> named(found, ABOUT_SLOTS).stream()
                 .map(name -> new Condition(name, found.getWhat(), found.getAction()))).toList();
+    }
+
+    /// Whether every node reports this condition alike, so that it says nothing about the reporting node.
+    public static boolean isShared(String name) {
+        return Stream.of(ABOUT_SLOTS, ABOUT_COPIES, FROM_SERVER).flatMap(Set::stream).anyMatch(shared -> shared.text().equals(name));
     }
 
     /// The critical conditions come first, and within a severity those of this node.

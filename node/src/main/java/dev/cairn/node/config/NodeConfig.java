@@ -37,7 +37,8 @@ import java.util.stream.Stream;
 /// @param cacheBytes        of the item cache of each mount; 0: a quarter of the heap
 /// @param fence             see [dev.cairn.quorum.access.NodeFencing]
 public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount> mounts, Http http,
-                         boolean stopWhenUnmounted, long cacheBytes, LogLevel logLevel, Optional<String> fence) {
+                         boolean stopWhenUnmounted, long cacheBytes, LogLevel logLevel, Optional<String> fence,
+                         Optional<NotifyTarget> notifyTarget) {
     public static final int SLOT_MAX = 14;
     /// Root's mounts are for everybody; others may only do that where /etc/fuse.conf allows it, so they have to ask for it.
     public static final boolean ROOT = ThisUser.isRoot();
@@ -253,7 +254,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
 
     /// A node with a quorum slot on its own devices, and defaults for the rest.
     public NodeConfig(Path state, int slot, Devices devices, List<Mount> mounts, LogLevel logLevel) {
-        this(state, OptionalInt.of(slot), devices, mounts, Http.DEFAULT, false, 0, logLevel, Optional.empty());
+        this(state, OptionalInt.of(slot), devices, mounts, Http.DEFAULT, false, 0, logLevel, Optional.empty(), Optional.empty());
     }
 
     /// The configured mount at another directory; a default one when there is none.
@@ -265,32 +266,32 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     /// A node with a state directory of its own that makes a rescue mount, with this one's options.
     public NodeConfig rescuing(Rescue rescue, Path ownState, Path dir) {
         return new NodeConfig(ownState, OptionalInt.empty(), rescue, List.of(mountAt(dir).forRescue()), Http.DEFAULT, true, cacheBytes, logLevel,
-                Optional.empty());
+                Optional.empty(), Optional.empty());
     }
 
     public NodeConfig withState(Path other) {
-        return new NodeConfig(other, slot, volume, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
+        return new NodeConfig(other, slot, volume, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence, notifyTarget);
     }
 
     public NodeConfig withMounts(List<Mount> others) {
-        return new NodeConfig(state, slot, volume, others, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
+        return new NodeConfig(state, slot, volume, others, http, stopWhenUnmounted, cacheBytes, logLevel, fence, notifyTarget);
     }
 
     /// The same node as a machine of a cluster. Others need its disks, so it outlives its mount.
     public NodeConfig asMember() {
-        return new NodeConfig(state, OptionalInt.empty(), new Owned(), mounts, http, false, cacheBytes, logLevel, Optional.empty());
+        return new NodeConfig(state, OptionalInt.empty(), new Owned(), mounts, http, false, cacheBytes, logLevel, Optional.empty(), notifyTarget);
     }
 
     public NodeConfig withVolume(Volume other) {
-        return new NodeConfig(state, slot, other, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
+        return new NodeConfig(state, slot, other, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence, notifyTarget);
     }
 
     public NodeConfig withSlot(OptionalInt other) {
-        return new NodeConfig(state, other, volume, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
+        return new NodeConfig(state, other, volume, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence, notifyTarget);
     }
 
     public NodeConfig withHttp(Http other) {
-        return new NodeConfig(state, slot, volume, mounts, other, stopWhenUnmounted, cacheBytes, logLevel, fence);
+        return new NodeConfig(state, slot, volume, mounts, other, stopWhenUnmounted, cacheBytes, logLevel, fence, notifyTarget);
     }
 
     private NodeConfig movedTo(Path dir) {
@@ -363,7 +364,8 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
                 given.flag(Setting.STOP_WHEN_UNMOUNTED, false),
                 given.read(Setting.CACHE, Bytes::parseLiterally).orElse(0L),
                 given.read(Setting.LOG, NodeConfig::level).orElse(LogLevel.INFO),
-                given.read(Setting.FENCE, text -> text));
+                given.read(Setting.FENCE, text -> text),
+                given.read(Setting.NOTIFY, NotifyTarget::parse).flatMap(target -> target));
     }
 
     private static Volume devices(Given given) {

@@ -33,6 +33,8 @@ public enum Setting {
     FENCE("fence", c -> c.fence().orElse(null),
             "fence=COMMAND", "cuts a silent node off from shared devices; it gets the node's id, its host and the mount's rid. "
             + "With --join alone it lets this machine write again"),
+    NOTIFY("notify", c -> c.notifyTarget().map(NotifyTarget::text).orElse(null),
+            "notify=TARGET", "a mail address, or the absolute path of a program, that is told when a problem begins or ends; default: off"),
     CACHE("cache.items", c -> c.cacheBytes() > 0 ? Bytes.exact(c.cacheBytes()) : null,
             "cache=SIZE", "heap for cached metadata; default: a quarter of it"),
     LOG("log.level", c -> c.logLevel().name().toLowerCase(Locale.ROOT),

@@ -265,8 +265,17 @@ public final class ClusterWatch implements AutoCloseable {
 
     /// This node's report with all that the slots, the server and the other nodes say.
     public NodeReport.Builder look() {
+        return look(() -> CompletableFuture.allOf(refresh(), usage.refreshIfDue()));
+    }
+
+    /// As [#look()], with the tiers and the disks' usage as they were last read, because reading those is costly.
+    public NodeReport.Builder glance() {
+        return look(() -> CompletableFuture.allOf(askMounts(), send(true)));
+    }
+
+    private NodeReport.Builder look(Supplier<CompletableFuture<Void>> questions) {
         long currentNanos = System.nanoTime() - slack().toNanos();
-        Threads.await(CompletableFuture.allOf(refresh(), usage.refreshIfDue()), ANSWER_WITHIN);
+        Threads.await(questions.get(), ANSWER_WITHIN);
         var own = status.get().report();
         publish(own);
         var answer = server.map(heard ->

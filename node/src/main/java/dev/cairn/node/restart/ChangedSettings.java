@@ -16,7 +16,7 @@ record ChangedSettings(NodeConfig running, NodeConfig wanted) {
     NodeConfig merged() {
         var mounts = running.mounts().stream().map(mount -> wanted.mounts().isEmpty() ? mount : merged(mount, wanted.mounts().getFirst()));
         return new NodeConfig(running.state(), running.slot(), running.volume(), mounts.toList(), wanted.http(), wanted.stopWhenUnmounted(),
-                wanted.cacheBytes(), wanted.logLevel(), wanted.fence());
+                wanted.cacheBytes(), wanted.logLevel(), wanted.fence(), wanted.notifyTarget());
     }
 
     private static NodeConfig.Mount merged(NodeConfig.Mount held, NodeConfig.Mount next) {

@@ -150,6 +150,8 @@ public record Condition(Name name, String what, String action) {
         LOCKS_EXPIRING(Severity.WARNING, TierFinding.LOCKS_EXPIRING.action("NAME")),
         /// No agent runs, and readers wait for offline contents, or changes have been due for five minutes in a tier without a timer.
         NO_AGENT(Severity.WARNING, "'cairn tier status DIR' says how to start an agent; 'cairn data-waiting DIR' lists the waiting calls"),
+        /// The last notification could not be sent.
+        NOTIFY_FAILED(Severity.WARNING, "mend the machine's mail or the program, and run 'cairn notify --test --state STATE'"),
         /// A background task has failed for a minute.
         TASK_FAILED(Severity.WARNING, "remove the cause, which the node's log names; the task then continues by itself"),
         /// Too many commits wait to be merged.

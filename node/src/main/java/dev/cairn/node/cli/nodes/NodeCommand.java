@@ -2,7 +2,10 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.notify.Notifier;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Optional;
@@ -19,6 +22,17 @@ final class NodeCommand extends Cairn.Subcommand {
     @Override
     public void run() throws IOException {
         TrustedPath.require(environment().absolute(config));
+        NodeConfig settings;
+        try {
+            settings = prepare();
+        } catch (IOException | RuntimeException e) {
+            Notifier.startFailed(NodeConfig.load(environment().absolute(config)), RunningNodes.of(environment().variables()).dir(), e.getMessage());
+            throw e;
+        }
+        runNode(settings, environment().absolute(config));
+    }
+
+    private NodeConfig prepare() throws IOException {
         var settings = Relocation.settle(environment().absolute(config), this);
         var state = new StateDirectory(settings.state());
         StaleMounts.release(environment(), state, settings.mounts(), progress());
@@ -28,6 +42,6 @@ final class NodeCommand extends Cairn.Subcommand {
             state.setOrigin(Optional.of(environment().absolute(config)).filter(file -> !file.equals(state.config())));
             state.configure(settings);
         }
-        runNode(settings, environment().absolute(config));
+        return settings;
     }
 }

@@ -14,12 +14,16 @@ import java.time.Instant;
 import java.util.List;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "status",
         description = {"Shows the nodes on this machine and their clusters: slots, mounts, space, snapshots, scrubs, tiers, problems and remedies.", "",
             "Exits with 0 when these nodes are well, 1 when something is wrong with one, 3 when no node runs."})
 final class StatusCommand extends StateCommand.Printing {
+    @Option(names = "--check", description = "For cron: print nothing while the whole cluster is well, and exit with 1 on a warning too.")
+    boolean check;
+
     @Parameters(paramLabel = "DIR", arity = "0..1", description = "The mount point, instead of --state.")
     Path dir;
 
@@ -29,7 +33,7 @@ final class StatusCommand extends StateCommand.Printing {
         var running = stateOption == null ? RunningNodes.of(environment().variables()).list() : List.<StateDirectory>of();
         var nodes = running.isEmpty() ? stoppedNodes() : Stream.concat(running.stream(), killedNodes()).distinct().toList();
         for (var node : nodes) {
-            if (!json && node != nodes.getFirst()) print("");
+            if (!json && !check && node != nodes.getFirst()) print("");
             look(node, running.isEmpty() ? Cairn.NOT_RUNNING : Cairn.FAILED);
         }
     }
@@ -60,9 +64,10 @@ final class StatusCommand extends StateCommand.Printing {
         }
         try {
             var status = new NodeClient(running).status();
+            if (check && status.report().getHealth().equals("ok") && status.report().getCluster().getHealth().matches("ok|")) return;
             if (json) json(status.report());
             else StatusText.of(status.report(), Instant.now()).stream().map(adviceFor(state)::complete).forEach(line -> print("%s", line));
-            failIf(!status.healthy() || status.has(Condition.Name.STARTING));
+            failIf(check || !status.healthy() || status.has(Condition.Name.STARTING));
         } catch (IOException e) {
             problem(state, new Condition(Condition.Name.NOT_ANSWERING,
                     "the node with pid " + running.pid() + " does not answer at " + running.http() + " (" + e.getMessage() + ")",

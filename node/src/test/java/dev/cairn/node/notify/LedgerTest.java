@@ -1,0 +1,64 @@
+package dev.cairn.node.notify;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.node.status.Condition.Name;
+import dev.cairn.proto.ClusterCondition;
+import dev.cairn.proto.ClusterNode;
+import dev.cairn.proto.ClusterReport;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+class LedgerTest {
+    private final Ledger ledger = new Ledger();
+    private long nowSeconds;
+
+    private static ClusterReport.Builder well() {
+        return ClusterReport.newBuilder().setServerAnswers(true);
+    }
+
+    private static ClusterReport.Builder with(String name, String what) {
+        return well().addConditions(ClusterCondition.newBuilder().setName(name).setWhat(what).addNodes("a"));
+    }
+
+    private List<String> during(long seconds, ClusterReport.Builder cluster) {
+        var sent = new ArrayList<String>();
+        for (long end = nowSeconds + seconds; nowSeconds < end; nowSeconds += 10) {
+            var changes = ledger.observe(cluster.build(), Ledger.HOLD, TimeUnit.SECONDS.toNanos(nowSeconds), nowSeconds);
+            changes.forEach(change -> sent.add(change.kind() + " " + change.name()));
+            ledger.sent(changes);
+        }
+        return sent;
+    }
+
+    @Test
+    void every_condition_gives_one_message_when_it_begins_has_lasted_a_day_and_ends() {
+        for (var name : Stream.of(Name.values()).map(Name::text).toList()) {
+            assertThat(during(200, with(name, "3G left"))).containsExactly("PROBLEM " + name);
+            assertThat(during(200, with(name, "2G left"))).isEmpty();
+            nowSeconds += Ledger.REMINDER.toSeconds();
+            assertThat(during(200, with(name, "1G left"))).containsExactly("REMINDER " + name);
+            assertThat(during(200, well())).containsExactly("RESOLVED " + name);
+        }
+    }
+
+    @Test
+    void a_rolling_restart_is_no_news_but_a_second_disk_is() {
+        for (int slot = 0; slot < 3; slot++) {
+            assertThat(during(40, with("slot-down", "missing: slot " + slot))).isEmpty();
+        }
+        assertThat(during(200, with("device-out", "out: device 1"))).containsExactly("PROBLEM device-out");
+        assertThat(during(200, with("device-out", "out: device 1, device 4"))).containsExactly("PROBLEM device-out");
+    }
+
+    @Test
+    void a_silent_node_or_server_resolves_nothing() {
+        assertThat(during(200, with("disk-decaying", "sdb"))).hasSize(1);
+        assertThat(during(200, well().setServerAnswers(false))).isEmpty();
+        assertThat(during(200, well().addNodes(ClusterNode.newBuilder().setNode("a").setState("stale")))).isEmpty();
+        assertThat(during(200, well())).containsExactly("RESOLVED disk-decaying");
+    }
+}
