@@ -77,3 +77,19 @@ tests:
       - expr: count by (alertname, tier) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{alertname="CairnTierBehind",tier="cold"}', value: 1}]
+  - name: a client that is cut off is named, and the volume only when no node has a server
+    interval: 1m
+    input_series:
+      - {series: 'cairn_volume_info{job="cairn",instance="slot",volume="one"}', values: 1x6}
+      - {series: 'cairn_volume_info{job="cairn",instance="client",volume="one"}', values: 1x6}
+      - {series: 'cairn_server_answers{job="cairn",instance="slot"}', values: 1x3 0x2}
+      - {series: 'cairn_server_answers{job="cairn",instance="client"}', values: 0x6}
+      - {series: 'cairn_condition{job="cairn",instance="slot",name="slots-missing",severity="critical"}', values: 0x3 1x2}
+      - {series: 'cairn_condition{job="cairn",instance="client",name="slots-missing",severity="critical"}', values: 1x6}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{instance="client"}', value: 1}]
+      - expr: count by (instance) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{}', value: 1}]

@@ -7,6 +7,12 @@ global:
 rule_files:
   - cairn.rules.yml
 
+# Alerts reach a person only through an Alertmanager.
+# alerting:
+#   alertmanagers:
+#     - static_configs:
+#         - targets: ["127.0.0.1:9093"]
+
 scrape_configs:
   - job_name: cairn
     static_configs:

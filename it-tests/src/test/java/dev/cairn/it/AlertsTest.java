@@ -17,7 +17,7 @@ import org.junit.jupiter.api.io.TempDir;
 /// conditions that are added later.
 @Tag("slow")
 class AlertsTest {
-    private static final Path RULES = Prometheus.DEPLOY.resolve("prometheus/cairn.rules.yml");
+    static final Path RULES = Prometheus.DEPLOY.resolve("prometheus/cairn.rules.yml");
 
     @TempDir
     Path dir;
@@ -75,7 +75,7 @@ class AlertsTest {
                 """.formatted(name.severity == Severity.CRITICAL ? "page" : "page|ticket", target);
     }
 
-    private static void promtool(Path cases) {
+    static void promtool(Path cases) {
         var ran = TestVolume.shell("promtool test rules '" + cases + "'");
         assertThat(ran.code()).as("%s%s", ran.out(), ran.err()).isZero();
     }

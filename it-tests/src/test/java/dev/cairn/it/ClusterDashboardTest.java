@@ -43,9 +43,15 @@ class ClusterDashboardTest {
                 Files.write(a.mount.resolve("file"), new byte[16 << 20]);
                 agrees(dashboard, a, b, c);
                 Scratch.eventually(() -> showsGrowthDisksAndActors(dashboard, nodes));
+                showsFirstRow(dashboard, 0, 1, "none");
+                new AlertReplay(prometheus, nodes[0]).check(cluster.scratch.dir);
+                if (System.getProperty("cairn.long") != null) {
+                    isSilentDuringRollingRestart(cluster, nodes, a, b, c);
+                }
 
                 c.kill();
                 agrees(dashboard, a, b);
+                showsFirstRow(dashboard, 1, 0, "slot-down");
                 Scratch.eventually(() -> {
                     assertThat(prometheus.query("cairn_condition{name='slot-down'} == 1")).hasSize(2);
                     assertThat(prometheus.query("ALERTS{alertstate='firing',name='slot-down'}"))
@@ -56,6 +62,7 @@ class ClusterDashboardTest {
                 Scratch.eventually(() -> {
                     assertThat(status(b).hasPath("cluster.last_known.space")).isTrue();
                     assertThat(dashboard.panel("Free")).as("unknown, and not 0").isEmpty();
+                    assertThat(dashboard.panel("Health")).containsEntry("health", 3.0);
                 });
             }
             var browser = new Chromium(nodes[1], 1200, 1500);
@@ -64,6 +71,34 @@ class ClusterDashboardTest {
             browser.screenshot(Path.of("target", "page-without-server.png").toAbsolutePath());
             b.kill();
         }
+    }
+
+    private static void showsFirstRow(Dashboard dashboard, double health, double machines, String condition) {
+        Scratch.eventually(() -> {
+            assertThat(dashboard.panel("Health")).containsEntry("health", health);
+            assertThat(dashboard.panel("Conditions")).containsEntry(condition, health);
+            assertThat(dashboard.panel("Survives")).containsEntry("machines", machines);
+        });
+        for (var title : List.of("Health", "Nodes answering", "Conditions", "Survives", "Time left of the repair", "Latency")) {
+            System.out.printf("%s: %s%n", title, dashboard.panel(title));
+        }
+    }
+
+    /// With a client, and with the rules' real times.
+    private static void isSilentDuringRollingRestart(OwnedCluster cluster, String[] nodes, Machine... machines) throws IOException {
+        var client = cluster.machine("client");
+        var first = machines[0];
+        client.cairn("mount", "-o", "secret=%s,state=%s".formatted(first.state.dir().resolve("secret"), client.state.dir()),
+                first.listen + ":/", Files.createDirectories(client.mount)).orFail();
+        var all = Stream.concat(Stream.of(nodes), Stream.of(status(client).getString("http"))).toArray(String[]::new);
+        try (var prometheus = Prometheus.watching(rules -> rules, all)) {
+            Scratch.eventually(() -> assertThat(prometheus.query("cairn_ready == 1")).hasSameSizeAs(all));
+            Stream.of(machines).forEach(machine -> machine.cairn("restart", machine.mount).orFail());
+            // The forecast is pending, because the test has just written a file.
+            Scratch.eventually(() -> assertThat(prometheus.query("ALERTS{alertname!='CairnSpaceFullSoon'}")).isEmpty());
+            assertThat(prometheus.query("max_over_time(ALERTS{alertstate='firing'}[1h])")).isEmpty();
+        }
+        client.cairn("down", client.mount).orFail();
     }
 
     private static void showsGrowthDisksAndActors(Dashboard dashboard, String[] nodes) {

@@ -16,6 +16,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import org.awaitility.Awaitility;
 
@@ -38,11 +39,15 @@ final class Prometheus implements AutoCloseable {
     }
 
     static Prometheus watching(String... nodes) throws IOException {
+        return watching(Prometheus::impatient, nodes);
+    }
+
+    static Prometheus watching(UnaryOperator<String> changeRules, String... nodes) throws IOException {
         var dir = Files.createTempDirectory("cairn-prometheus-");
         var source = DEPLOY.resolve("prometheus");
         Files.writeString(dir.resolve("prometheus.yml"), Files.readString(source.resolve("prometheus.yml"))
                 .replace("15s", "1s").replace("127.0.0.1:9477", String.join("\", \"", nodes)));
-        Files.writeString(dir.resolve("cairn.rules.yml"), impatient(Files.readString(source.resolve("cairn.rules.yml"))));
+        Files.writeString(dir.resolve("cairn.rules.yml"), changeRules.apply(Files.readString(source.resolve("cairn.rules.yml"))));
         int port = TestPorts.reserve();
         var address = "127.0.0.1:" + port;
         var process = new ProcessBuilder("prometheus", "--config.file=" + dir.resolve("prometheus.yml"),
