@@ -148,6 +148,10 @@ class PrintedCommandsTest {
         if (spec.qualifiedName().equals("cairn status") || given.hasMatchedOption("--state") || given.hasMatchedOption("--path")) {
             return true;
         }
+        // A rid or an fsid names its volume.
+        if (spec.name().equals("fence")) {
+            return given.hasMatchedOption("--volume") || given.hasMatchedPositional(0);
+        }
         var places = spec.positionalParameters().stream().filter(parameter -> parameter.paramLabel().matches("DIR.*|.?META DATA.*"))
                 .toList();
         boolean needsState = spec.findOption("--state") != null && places.isEmpty();
