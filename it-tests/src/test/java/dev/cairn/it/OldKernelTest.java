@@ -28,7 +28,7 @@ class OldKernelTest {
         DebianTool.assumeThere("linux.uml", "user-mode-linux");
         DebianTool.assumeThere("kmod", "kmod");
         String release = TestVolume.shell("linux.uml --version | grep -o '^[0-9]*\\.[0-9]*'").out().strip();
-        String cases = "kernel_features," + (LONG ? String.join(",", CoherenceTest.cases().toList())
+        String cases = "kernel_features,own_renames," + (LONG ? String.join(",", CoherenceTest.cases().toList())
                 : "emptied_volume,stale_names,deleted_while_used,growing_mappings,direct_writes_beside_mappings,appends_read_back,"
                         + "unchanged_names,cached_names");
 

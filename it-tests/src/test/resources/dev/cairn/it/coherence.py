@@ -159,6 +159,12 @@ def listings_beside_lookups():
     assert stalls <= ROUNDS // 50, f"{stalls} changes have waited for a second"
 
 
+def own_renames():
+    lost = subprocess.check_output([sys.executable, os.path.dirname(__file__) + "/own-renames.py", os.path.dirname(A), os.path.dirname(B),
+                                    str(ROUNDS), "within", "across"], text=True)
+    assert lost == "within 0\nacross 0\n", lost
+
+
 def unchanged_names():
     os.makedirs(A + "/work")
     os.mkdir(A + "/point")
