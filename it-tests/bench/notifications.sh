@@ -47,6 +47,7 @@ await 'problem: device-out'
 if "$CAIRN" status --check b; then exit 1; fi
 await 'resolved: too-few-copies'
 [ "$(grep -c '^problem: device-out' /var/mail/root)" = 1 ]
+if grep device-recovered /var/mail/root; then exit 1; fi
 
 "$CAIRN" down b
 sed -i 's,a.state/secret,missing,' b.state/node.conf

@@ -217,6 +217,9 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
     @Override
     public List<Condition> conditions() {
         var conditions = new ArrayList<>(super.conditions());
+        // A disk that cannot be opened gets no calls that could fail. Both texts have its path before a colon.
+        conditions.removeIf(found -> found.name() == Condition.Name.DEVICE_RECOVERED
+                && disks.troubles().stream().anyMatch(why -> found.what().contains(": " + why.split(": ", 2)[0] + ": ")));
         conditions.addAll(history.conditions());
         disks.troubles().forEach(why -> conditions.add(new Condition(Condition.Name.DEVICE_ERROR, why,
                 "the node keeps trying the disk; if it is dead, 'cairn device list DIR' shows the number to replace or remove")));
