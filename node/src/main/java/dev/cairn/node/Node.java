@@ -78,6 +78,7 @@ final class Node implements ManagedNode, AutoCloseable {
     private volatile LocalVolume volume;
     private volatile ClusterWatch cluster;
     private final CompletableFuture<Void> started = new CompletableFuture<>();
+    private volatile boolean hasStarted;    // `started` also completes after a failure
     private boolean stopped;    // guarded by this: a second order to stop finds nothing to do
 
     private Node(NodeConfig config, StateDirectory state, MountPoints mountPoints, Handover handover) {
@@ -122,6 +123,7 @@ final class Node implements ManagedNode, AutoCloseable {
                 if (state.failure().isEmpty()) state.reportFailure(stopped.getMessage());
             }
             handover.finish();
+            node.hasStarted = true;
             node.started.complete(null);
             node.cluster.announce();
             node.cluster.refresh();
@@ -326,6 +328,8 @@ final class Node implements ManagedNode, AutoCloseable {
     private void addToSummary(NodeSummary.Builder summary) {
         summary.addAllUnchecked(host.unchecked());
         notifier.map(Notifier::published).ifPresent(summary::setNotifier);
+        // This start may fail too, so the others must not call the last failure resolved yet.
+        if (!hasStarted && summary.hasNotifier()) summary.getNotifierBuilder().removeTold(Condition.Name.NOT_RUNNING.text());
     }
 
     @Override

@@ -17,6 +17,7 @@ import dev.cairn.node.systemd.Shutdown;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.channels.FileLock;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
@@ -200,6 +201,7 @@ public final class NodeRunner {
     }
 
     private static String describe(Throwable e) {
+        if (e instanceof NoSuchFileException missing && missing.getReason() == null) return e.getMessage() + ": no such file or directory";
         return e.getMessage() == null || e instanceof Error ? e.toString() : e.getMessage();
     }
 }

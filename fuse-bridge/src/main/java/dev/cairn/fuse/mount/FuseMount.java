@@ -196,7 +196,7 @@ final class FuseMount {
 
     synchronized void startWatchdog() {
         if (abortFile >= 0) watchdog.start();
-        else log.warn("{}: cannot open the abort file in /sys/fs/fuse/connections ({}), so this node may hang if it is killed; mount fusectl there",
+        else log.info("{}: cannot open the abort file in /sys/fs/fuse/connections ({}), so this node may hang if it is killed; mount fusectl there",
                 point, Libc.reason(-abortFile));
     }
 
