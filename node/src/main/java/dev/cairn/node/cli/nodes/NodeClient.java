@@ -93,7 +93,7 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
 
     /// As [#stateAt], for a node that runs.
     static NodeClient mountedAt(Environment environment, Path dir) throws IOException {
-        return new NodeClient(stateAt(environment, dir).running().orElseThrow(() -> noNode(dir))).through(dir);
+        return new NodeClient(stateAt(environment, dir).running().orElseThrow(() -> noNode(dir))).through(MountPoints.withoutLinks(dir));
     }
 
     private static CommandFailure noNode(Path dir) {
