@@ -18,7 +18,8 @@ import org.jspecify.annotations.Nullable;
 ///
 ///     Read --> Inspect, for each suspect --> RecordSound --> Read ...
 ///
-/// While the device is out, `Wait` takes the place of `Read` and `Inspect`.
+/// While the device is out, `Wait` takes the place of `Read` and `Inspect`, for a while. Every suspect is inspected in the end, because
+/// the sweep of a device that is out or removed still reads the fragments on other devices.
 ///
 /// **The place moves on only when all that a step has found is dealt with, and whatever is left out is noted as a skip.** The server
 /// drops replicas on the word of a pass that has finished without one.
@@ -86,6 +87,9 @@ final class DiskPassCore {
         if (step != null && suspects.isEmpty()) {
             return new RecordSound(step);
         }
+        if (device == null && step != null) {
+            return new Inspect(VolumeDevice.newBuilder().setNr(state.getDevice()).build(), suspects.element());
+        }
         if (device == null) {
             state.setFinished(true).setIsOut(false);
             return new Wait(Duration.ZERO);
@@ -99,8 +103,6 @@ final class DiskPassCore {
         }
         if (skips) {
             noteSkip();
-            suspects.clear();
-            return new RecordSound(step);
         }
         return new Inspect(device, suspects.element());
     }
