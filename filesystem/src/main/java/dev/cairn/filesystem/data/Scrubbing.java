@@ -117,6 +117,11 @@ public final class Scrubbing {
         return read.stored.getFirst().place();
     }
 
+    /// The checksum of the first block of a plan from [#planNext].
+    public static long firstSum(DataPlan read) {
+        return read.stored.isEmpty() ? Checksums.NONE : read.sums[0];
+    }
+
     /// How many blocks of a plan from [#planNext] have no checksum.
     public static int blocksWithoutChecksum(DataPlan read) {
         int count = 0;

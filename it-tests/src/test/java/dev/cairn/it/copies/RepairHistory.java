@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import java.util.function.IntSupplier;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
@@ -37,6 +38,8 @@ final class RepairHistory extends ClusterHistory {
     private final Redundancy redundancy = new Redundancy(this);
     private final ChunkMap map = redundancy.map;
     private final Code firstCode;
+    private final boolean mayHaveSpare;
+    private final Consumer<RepairHistory> faults;
     private final List<Event> events = new ArrayList<>(List.of(any(List.of(Event.MACHINE_LEAVES, Event.DISK_LEAVES)), Event.ROT));
     private final List<OwnedDisk> pulled = new ArrayList<>();
     private Machine absent;
@@ -44,8 +47,14 @@ final class RepairHistory extends ClusterHistory {
     private int[] image;
 
     RepairHistory(long seed, Omission omission, Consumer<String> log) {
+        this(seed, omission, log, CODES.get(Math.floorMod(seed, CODES.size())), true, RepairHistory::playRandomEvents);
+    }
+
+    RepairHistory(long seed, Omission omission, Consumer<String> log, Code code, boolean mayHaveSpare, Consumer<RepairHistory> faults) {
         super(seed, omission, log);
-        firstCode = CODES.get(Math.floorMod(seed, CODES.size()));
+        this.faults = faults;
+        this.mayHaveSpare = mayHaveSpare;
+        firstCode = code;
         int rarity = 2 + random.nextInt(2);
         for (var event : Event.values()) {
             events.addAll(Collections.nCopies(oneIn(rarity) ? 1 + random.nextInt(2) : 0, event));
@@ -59,7 +68,7 @@ final class RepairHistory extends ClusterHistory {
 
     @Override
     void installDisks(List<Machine> members) {
-        int count = members.size() * Math.ceilDiv(firstCode.width(), members.size()) + (oneIn(3) ? 1 : 0);
+        int count = members.size() * Math.ceilDiv(firstCode.width(), members.size()) + (mayHaveSpare && oneIn(3) ? 1 : 0);
         for (int i = 0; i < count; i++) {
             install(new OwnedDisk(this, members.get(i % members.size()), DISK_BYTES));
         }
@@ -88,10 +97,19 @@ final class RepairHistory extends ClusterHistory {
     void happen() {
         found();
         order(ManageCopies.newBuilder().setPolicy(firstCode.applyTo(map.policy().toBuilder())));
-        await("the first conversion does not end", () -> isAtRest() && !watchArchive().isEmpty());
+        within(60 * SECOND, () -> isAtRest() && !watchArchive().isEmpty());
+        await("the first conversion does not end", this::isAtRest);
         imaged = any(ownedDisks());
         image = imaged.durable.clone();
         time.sleep(7 * SECOND);
+        faults.accept(this);
+        endTheFaults();
+        redundancy.requireNoSpread();
+        new StoredFiles(this, original.replay(original.log)).requireSnapshots();
+        checkTheEnd(original);
+    }
+
+    private void playRandomEvents() {
         if (oneIn(2)) {
             play(events.getFirst());
         }
@@ -103,10 +121,6 @@ final class RepairHistory extends ClusterHistory {
             play(event);
             time.sleep(upTo(oneIn(2) ? 2 * SECOND : 20 * SECOND));
         }
-        endTheFaults();
-        redundancy.requireNoSpread();
-        new StoredFiles(this, original.replay(original.log)).requireSnapshots();
-        checkTheEnd(original);
     }
 
     private List<Block> watchArchive() {
@@ -128,7 +142,7 @@ final class RepairHistory extends ClusterHistory {
             case SERVER_DIES -> original.term.end();
             case GRACE_PERIOD_ENDS -> order(ManageCopies.newBuilder().setPolicy(map.policy().toBuilder().setRebuildAfterSeconds(5)));
             case SCRUB -> scrub();
-            case JOIN -> join();
+            case JOIN -> join(() -> oneIn(3) ? 2 : 1);
             case ADD_DISK -> addDisk(any(original.running()));
             case REMOVE_DISK -> remove(disk);
             case CONVERT -> convert(any(CODES));
@@ -199,8 +213,9 @@ final class RepairHistory extends ClusterHistory {
         }
     }
 
-    private void restoreImage() {
-        if (bears(imaged, image) && DiskStamp.read(imaged.direct(image), FSID).generation() < device(imaged).getGeneration()) {
+    private boolean restoreImage() {
+        boolean possible = bears(imaged, image) && DiskStamp.read(imaged.direct(image), FSID).generation() < device(imaged).getGeneration();
+        if (possible) {
             say(() -> imaged + " is replaced by an old image");
             count("old images");
             var machine = (Machine) imaged.node;
@@ -210,6 +225,46 @@ final class RepairHistory extends ClusterHistory {
             await("an old image does not come in",
                     () -> device(imaged) == null || (works(imaged) && device(imaged).getOpening() == imaged.opening));
         }
+        return possible;
+    }
+
+    // ---- scripts of known faults
+
+    void joinWhileAMachineIsOff() {
+        switchOff(machines.get(2));
+        time.sleep(12 * SECOND);
+        join(() -> 1);
+        time.sleep(30 * SECOND);
+    }
+
+    void loseADiskDuringARemoval() {
+        addDisk(machines.getFirst());
+        order(ManageCopies.newBuilder().addRemove(device(disks.getFirst()).getNr())
+                .setPolicy(map.policy().toBuilder().setRebuildAfterSeconds(5)));
+        pull(ownedDisks().get(1));
+        time.sleep(60 * SECOND);
+    }
+
+    void rotDuringAnAbsence() {
+        pull(ownedDisks().getFirst());
+        int before = watchArchive().size();
+        await("nothing is archived", () -> watchArchive().size() > before + 3);
+        disks.subList(1, disks.size()).forEach(redundancy::rot);
+    }
+
+    void scrubWithoutEachDisk() {
+        for (var disk : ownedDisks()) {
+            pull(disk);
+            disks.stream().filter(this::works).limit(1).forEach(redundancy::rot);
+            scrub();
+            bringAllBack();
+            await("repair does not end", this::isAtRest);
+        }
+    }
+
+    void restoreAnImageBesideRot() {
+        disks.stream().filter(disk -> disk != imaged).forEach(redundancy::rot);
+        await("the image cannot be restored", this::restoreImage);
     }
 
     // ---- commands
@@ -247,12 +302,12 @@ final class RepairHistory extends ClusterHistory {
     }
 
     /// As a real join, it takes a machine that is off for dead.
-    private void join() {
+    private void join(IntSupplier diskCount) {
         var machine = machines.getLast();
         if (machine.directory != null || original.slots.size() == 1) {
             return;
         }
-        IntStream.range(0, oneIn(3) ? 2 : 1).forEach(_ -> install(new OwnedDisk(this, machine, DISK_BYTES)));
+        IntStream.range(0, diskCount.getAsInt()).forEach(_ -> install(new OwnedDisk(this, machine, DISK_BYTES)));
         commands.join(machine, original, false);
         await("the new machine's disks are not added", () -> machine.disks.stream().allMatch(disk -> device(disk) != null));
         if (absent != null) {

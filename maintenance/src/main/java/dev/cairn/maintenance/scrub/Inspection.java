@@ -75,9 +75,14 @@ final class Inspection {
         var runs = items.committed().scrub();
         var block = runs.verifyNext(suspect.getRun(), suspect.getRunBlock(), buffer);
         count(block.copies(), result.counts);
+        long address = runs.next(block.run(), block.ordinal()).address();
+        if (block.damage() != null && BlockSalvage.ofRun(view, address, () -> has(view.committed(true), suspect))) {
+            inspectRun(view, suspect, result);
+            return;
+        }
         // A damaged filter, index or summary costs no file, in a snapshot either. The mount has a live run rewritten.
         if (block.damage() != null && block.holdsItems()) {
-            result.undecided = hasCopyAway(Role.METADATA, runs.next(block.run(), block.ordinal()).address());
+            result.undecided = hasCopyAway(Role.METADATA, address) || BlockSalvage.isPossible(live, Role.METADATA, address);
             // A merge may have freed the block. It is damaged only if a later manifest still has it.
             if (has(view.committed(true), suspect)) {
                 reporter.report(view, Damage.Kind.METADATA, new FileVersion(0, 0), block.damage());
@@ -133,7 +138,7 @@ final class Inspection {
         var damage = repair.examine(inode.ino, plan.offset());
         damage.forEach(found);
         var left = damage.stream().filter(one -> one.getRepairedFrom().isEmpty()).toList();
-        result.undecided |= !left.isEmpty() && hasCopyAway(Role.DATA, Scrubbing.firstPlace(plan));
+        result.undecided |= !left.isEmpty() && (hasCopyAway(Role.DATA, Scrubbing.firstPlace(plan)) || BlockSalvage.isPossible(live, plan));
         var ofLive = left.stream().filter(one -> one.getSnapshot() == 0).findAny();
         ofLive.ifPresent(one -> audit.note(new FileVersion(one.getIno(), one.getDataVersion()), false));
         return ofLive.isEmpty();

@@ -76,6 +76,10 @@ final class Repair {
                 });
                 what = mount.read(plan, block);
             }
+            if (what != null && BlockSalvage.ofFile(view, plan)) {
+                examine(view, ino, offset, found);
+                return;
+            }
             if (what == null || view.isDeleted()) return;
             var damage = view.damage(Damage.Kind.DATA_BLOCK, ino, what).setOffset(offset).setDataVersion(inode.dataVersion);
             if (isDamagedLive(found, inode)) damage.setNotRepairedBecause("the live file, which has the same contents, is not repaired");

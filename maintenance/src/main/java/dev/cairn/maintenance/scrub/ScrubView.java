@@ -179,6 +179,10 @@ final class ScrubView {
         return time.nowNanos();
     }
 
+    void pause(Duration pause) {
+        time.park(pause.toNanos());
+    }
+
     MountChunks chunks() {
         return mount.chunks();
     }

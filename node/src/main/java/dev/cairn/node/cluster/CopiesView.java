@@ -169,6 +169,12 @@ public sealed class CopiesView permits PairView {
         return report.getDevicesList().stream().filter(found -> found.getAwaitsVerification() && !found.getDevice().getOut()).toList();
     }
 
+    /// Whether repair leaves an outdated device alone until its sources are verified.
+    private boolean awaitsSources() {
+        return !unverified().isEmpty() && report.getDevicesList().stream().map(CopiesReport.Device::getDevice)
+                .anyMatch(device -> !device.getOut() && device.getOutdated() != VolumeDevice.Outdated.CURRENT);
+    }
+
     private String survives() {
         if (report.getUnreachableBytes() + unreadableBytes() > 0) {
             return "nothing: %s cannot be read now".formatted(Bytes.human(report.getUnreachableBytes() + unreadableBytes()));
@@ -210,7 +216,7 @@ public sealed class CopiesView permits PairView {
     private String improvements() {
         var other = damaged && out().isEmpty() && report.getUnreachableBytes() + unreadableBytes() == 0
                 ? "repair, restore or delete what is damaged" : improvement();
-        return unverified().isEmpty() || report.getUnderprotectedBytes() > 0 ? other
+        return unverified().isEmpty() || (report.getUnderprotectedBytes() > 0 && !awaitsSources()) ? other
                 : "wait until a scrub has verified " + named(unverified(), _ -> "") + (other.isEmpty() ? "" : ", and " + other);
     }
 
@@ -303,7 +309,7 @@ public sealed class CopiesView permits PairView {
             found.add(tooFewCopies());
         }
         var troubled = troubled();
-        var stalled = Duration.ofSeconds(report.getRepairStalledSeconds());
+        var stalled = awaitsSources() ? Duration.ZERO : Duration.ofSeconds(report.getRepairStalledSeconds());
         if (stalled.compareTo(STALLED_AFTER) >= 0 || !troubled.isEmpty()) {
             var what = stalled.compareTo(STALLED_AFTER) >= 0 ? "repair has copied nothing for " + Ages.text(stalled) : "repair fails";
             found.add(new Condition(Name.REPAIR_STALLED, "%s, with %s left".formatted(what, Bytes.human(report.getRepairBytesLeft()))

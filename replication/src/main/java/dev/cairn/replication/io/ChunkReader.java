@@ -252,6 +252,10 @@ final class ChunkReader {
         } else if (!route.away().isEmpty()) {
             throw new UnreachableException("some of the %s blocks %s are bad, and another copy is on %s, which is out"
                     .formatted(space.word(), route.blocks(), ChunkIo.describe(route.away().getFirst().device())), failure);
+        } else if (space == Role.METADATA && io.chunks().awaitsSalvage(route)) {
+            // A merge would mark the blocks' items as lost for good.
+            throw new UnreachableException("some of the metadata blocks %s are bad, and a scrub has yet to try an outdated copy"
+                    .formatted(route.blocks()), failure);
         } else if (failure != null && (!copies.hasBytes() || !failure.isOfMedium())) {
             throw failure;
         }

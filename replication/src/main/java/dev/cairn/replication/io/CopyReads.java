@@ -1,7 +1,9 @@
 package dev.cairn.replication.io;
 
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.Extent;
 import dev.cairn.block.IoPriority;
 import dev.cairn.replication.io.ChunkIo.Outcome;
 import dev.cairn.replication.io.ChunkIo.Transfer;
@@ -128,6 +130,10 @@ final class CopyReads implements AutoCloseable {
         return begin(chosen);
     }
 
+    void beginAll() throws DeviceException {
+        begin(reads);
+    }
+
     /// Returns whether the copies that have answered give the piece.
     boolean awaitEnough() throws DeviceException {
         for (var read : reads) {
@@ -196,6 +202,33 @@ final class CopyReads implements AutoCloseable {
         for (int i = 0; i < copies.size(); i++) {
             ReedSolomon.encode(copies.get(i).k(), copies.get(i).index(), piece.into(), into.get(i));
         }
+    }
+
+    /// Reads the remaining sources too. Returns the blocks of the piece that some source contradicts or has not given.
+    List<Extent> crossCheck() throws DeviceException {
+        awaitAll();
+        wanted = null;
+        chosen = choose();
+        if (chosen.isEmpty() || answers().size() < route.targets().size() + route.away().size()) {
+            return List.of(route.blocks());
+        }
+        var witnesses = reads.stream().filter(read -> !chosen.contains(read)).toList();
+        if (!witnesses.isEmpty()) {
+            decode();
+        }
+        var differing = new ExtentSet();
+        for (var witness : witnesses) {
+            try (var expected = new TransferMemory(witness.bytes.byteSize())) {
+                ReedSolomon.encode(witness.copy().k(), witness.copy().index(), piece.into(), expected.segment());
+                long each = witness.copy().bytes(1);
+                for (long at = 0; at < witness.bytes.byteSize(); at += each) {
+                    if (MemorySegment.mismatch(witness.bytes, at, at + each, expected.segment(), at, at + each) >= 0) {
+                        differing.include(new Extent(route.blocks().start() + at / each, 1));
+                    }
+                }
+            }
+        }
+        return differing.toList();
     }
 
     /// A bad sector may take minutes to fail. The listener hears of it whenever that is.

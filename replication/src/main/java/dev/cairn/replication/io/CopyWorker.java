@@ -26,7 +26,7 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /// The I/O of one copy job: reads blocks from the other copies, writes them to the copies that miss them, and flushes those.
-/// It does not verify them. It blocks its thread.
+/// It has no checksums, so it can only compare the sources with each other. It blocks its thread.
 public final class CopyWorker {
     /// A job that yields works a fifth of the time.
     private static final int REST_TIMES = 4;
@@ -176,15 +176,18 @@ public final class CopyWorker {
             if (begun != null && reads.isStale()) {
                 return read(route, into);
             }
+            if (enough) {
+                reads.encode(targets.stream().map(Target::copy).toList(), into);
+                if (job.getCrossChecks()) {
+                    ended.addAllUnconfirmed(Extent.messages(reads.crossCheck()));
+                }
+            } else if (reads.failure() != null) {
+                ended.setTrouble(reads.failure().getMessage());
+            }
             reads.unreadable().forEach(source -> ended.addUnreadable(ChunkMap.message(source, List.of(route.blocks()))));
             stopping |= reads.isStale() || reads.hasLate() || ended.getUnreadableCount() >= FAILED_READS_MAX || reads.all().stream()
                     .anyMatch(one -> one.outcome instanceof Outcome.Failed(var why)
                             && (!why.isOfMedium() || one.tookNanos > SLOW_FAILURE_NANOS));
-            if (enough) {
-                reads.encode(targets.stream().map(Target::copy).toList(), into);
-            } else if (reads.failure() != null) {
-                ended.setTrouble(reads.failure().getMessage());
-            }
             return enough;
         } finally {
             io.endWait();
@@ -203,7 +206,12 @@ public final class CopyWorker {
     private void readAhead(Extent blocks) throws DeviceException {
         var route = io.chunks().route(copy.space(), blocks);
         if (route != null && !ahead.containsKey(route.blocks())) {
-            ahead.computeIfAbsent(route.blocks(), _ -> reading(route)).reads.beginEnough();
+            var reads = ahead.computeIfAbsent(route.blocks(), _ -> reading(route)).reads;
+            if (job.getCrossChecks()) {
+                reads.beginAll();
+            } else {
+                reads.beginEnough();
+            }
         }
     }
 

@@ -5,12 +5,14 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyBlocks;
+import dev.cairn.proto.SalvageBlock;
 import dev.cairn.proto.Verification;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.WriteReport;
 import dev.cairn.replication.io.Route.Target;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.OverwriteRule;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.IdentityHashMap;
@@ -52,6 +54,7 @@ public final class MountChunks {
     /// The devices with more damage than `damaged` could take.
     private final Set<Integer> overflowed = new HashSet<>();
     private final NavigableMap<Integer, Verification> verified = new TreeMap<>();
+    private final Map<Long, SalvageBlock> salvage = new TreeMap<>();
     private final Set<Runnable> listeners = new LinkedHashSet<>();
     /// Nothing is routed before the server has named a version.
     private long requiredVersion = -1;
@@ -144,6 +147,22 @@ public final class MountChunks {
         var taken = List.copyOf(verified.values());
         verified.clear();
         return taken;
+    }
+
+    /// The scrub repeats the request until the map shows its effect.
+    public synchronized void salvage(SalvageBlock request) {
+        salvage.put(request.getBlock(), request);
+    }
+
+    public synchronized List<SalvageBlock> takeSalvage() {
+        var taken = List.copyOf(salvage.values());
+        salvage.clear();
+        return taken;
+    }
+
+    /// Whether a scrub may yet find the route's blocks on an outdated device. A stopped volume has no server for that.
+    synchronized boolean awaitsSalvage(Route route) {
+        return term != 0 && !OverwriteRule.salvageable(map, route.space(), route.blocks().start()).isEmpty();
     }
 
     public synchronized List<CopyBlocks> takeDamage() {

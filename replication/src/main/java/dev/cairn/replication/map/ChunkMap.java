@@ -196,7 +196,8 @@ public final class ChunkMap {
     ///
     /// @param all every copy on it has to be verified, and not only those beside a leaving one
     public static VolumeDevice.Builder unverified(VolumeDevice device, boolean all) {
-        return device.toBuilder().clearVerified().clearVerifyVersion().clearVerifier().setVerifyAll(all || device.getVerifyAll());
+        return device.toBuilder().clearVerified().clearVerifyVersion().clearVerifier().clearVerifyAgain()
+                .setVerifyAll(all || device.getVerifyAll() || device.getVerifyAgain());
     }
 
     /// Whether each device is opened by one node alone. That is so for all devices of a volume, or for none.

@@ -15,6 +15,8 @@ final class Piece {
     boolean changed;
     /// It is in use, and a copy of it is lost.
     boolean rebuilt;
+    /// Its copies have to be verified, although none leaves.
+    boolean suspect;
     List<Copy> added = List.of();
 
     Piece(Chunk chunk, boolean free) {

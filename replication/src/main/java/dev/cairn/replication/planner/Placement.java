@@ -257,9 +257,9 @@ public final class Placement {
             boolean drops = !piece.chunk.leaving().isEmpty();
             for (var copy : piece.chunk.staying()) {
                 boolean filled = !piece.free && piece.added.contains(copy);
-                if (filled || drops) {
+                if (filled || drops || piece.suspect) {
                     var device = marked.getOrDefault(copy.device(), map.device(copy.device()));
-                    marked.put(copy.device(), ChunkMap.unverified(device, filled && (piece.rebuilt || !drops))
+                    marked.put(copy.device(), ChunkMap.unverified(device, piece.suspect || (filled && (piece.rebuilt || !drops)))
                             .setUnscrubbed(device.getUnscrubbed() || (filled && piece.rebuilt)).build());
                 }
             }

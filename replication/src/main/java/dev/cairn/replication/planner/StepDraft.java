@@ -97,6 +97,8 @@ final class StepDraft {
         var others = chunk.copies().stream().filter(copy -> !copies.contains(copy)).toList();
         set(piece, chunk.copies(), copies.stream().filter(copy -> dispensable.contains(copy)
                 || (Copy.areDecodable(others) && others.stream().noneMatch(other -> other.k() == copy.k()))).toList());
+        // A move that is taken back leaves its new copies behind.
+        piece.suspect |= !piece.free && !chunk.leaving().isEmpty() && piece.chunk.leaving().isEmpty();
     }
 
     /// Drops the copies that an operator has given up by force. Other copies are declared to hold what only those had, so that readers
@@ -115,6 +117,7 @@ final class StepDraft {
                 change.addCleared(ChunkMap.message(copy, orphans));
             }
         }
+        piece.suspect |= !piece.free && (!orphans.isEmpty() || !piece.chunk.leaving().isEmpty());
         set(piece, rest, List.of());
     }
 

@@ -109,7 +109,7 @@ final class MapFollower {
         }
         boolean mayClaim = onTick || (endedJob != null && endedJob.getCopiedCount() > 0);
         var follow = FollowMap.newBuilder().setWantsMap(chunks.isBehind()).addAllSlowDevices(slowDevices())
-                .addAllVerified(chunks.takeVerified()).addAllDamaged(chunks.takeDamage())
+                .addAllVerified(chunks.takeVerified()).addAllDamaged(chunks.takeDamage()).addAllSalvage(chunks.takeSalvage())
                 .setClaimsJob(mayClaim && !copying && chunks.look(MapFollower::hasWork))
                 .setInUse(chunks.takeInUse() && chunks.look(MapFollower::hasWork));
         if (endedJob != null) {

@@ -20,6 +20,7 @@ public final class ChunkDesks {
     final CopyDesk copies;
     public final MirrorDesk mirror;
     private final HealingDesk healing;
+    private final SalvageDesk salvage;
     private final VerificationDesk verification;
     public final OperatorDesk operators;
     private final PlacementDesk placement;
@@ -35,6 +36,7 @@ public final class ChunkDesks {
         LongPredicate works = lives.and(isHeard);
         devices = new DeviceDesk(state, maps, nodes, settings, works, unixSeconds);
         copies = new CopyDesk(state, maps, devices, works);
+        salvage = new SalvageDesk(maps, copies);
         verification = new VerificationDesk(state, maps, copies, works, unixSeconds);
         placement = new PlacementDesk(state, maps, unixSeconds);
         protection = new ProtectionDesk(state, copies, placement, verification, settings, unixSeconds);
@@ -74,6 +76,7 @@ public final class ChunkDesks {
         maps.settled(rid, follow.getSettledVersion());
         devices.slow(draft, follow.getSlowDevicesList());
         answer.addAllHealing(healing.foundBad(draft, follow.getDamagedList()));
+        follow.getSalvageList().forEach(block -> salvage.heard(draft, block));
         verification.heard(draft, rid, follow);
         copies.ended(draft, rid, follow.getEnded(), nowNanos);
         if (follow.getEnded().getCopiedCount() > 0) {

@@ -18,6 +18,7 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.Losses;
+import dev.cairn.replication.map.OverwriteRule;
 import dev.cairn.replication.planner.Spread;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -54,7 +55,8 @@ final class CopyDesk {
 
     /// @param openings  of each target's device. The next one may be that of an old image, which lacks what the job has copied
     /// @param unspoiled the job's blocks that nobody has reported since it was given out
-    private record Job(CopyJob message, Copy copy, Map<Copy, Long> openings, ExtentSet unspoiled) {}
+    /// @param needsProof no verification was pending that would cover the blocks
+    private record Job(CopyJob message, Copy copy, Map<Copy, Long> openings, ExtentSet unspoiled, boolean needsProof) {}
 
     /// The last job for a copy has failed.
     ///
@@ -135,7 +137,16 @@ final class CopyDesk {
         var stuck = errors.stuckBy(Stuck::target);
         return map.missing().keySet().stream().filter(which).flatMap(copy -> map.missing().get(copy).toList().stream()
                 .flatMap(blocks -> stuck.containsKey(copy) ? stuck.get(copy).outside(blocks).stream() : Stream.of(blocks))
-                .flatMap(blocks -> map.chunks(copy.space(), blocks).stream()).filter(part -> !part.leaving().contains(copy)));
+                .flatMap(blocks -> map.chunks(copy.space(), blocks).stream()).filter(part -> isToBeFilled(part, copy)));
+    }
+
+    private boolean isToBeFilled(Chunk chunk, Copy copy) {
+        return !chunk.leaving().contains(copy) && !OverwriteRule.withholds(maps.map(), chunk, copy);
+    }
+
+    boolean isCopying(Role space, Extent block) {
+        return jobs.values().stream().anyMatch(job -> job.copy.space() == space
+                && new ExtentSet(Extent.of(job.message.getTarget().getBlocksList())).overlaps(block));
     }
 
     /// An operator removes these devices by force. What they cannot read counts as copied, and fails its checksum from then on.
@@ -296,7 +307,7 @@ final class CopyDesk {
         var missing = map.missing().get(copy);
         for (var next = missing.within(from, missing.end(), 1); !next.isEmpty(); ) {
             var chunk = map.chunkAt(copy.space(), next.getFirst().start());
-            var found = chunk.leaving().contains(copy) ? Optional.<Candidate>empty()
+            var found = !isToBeFilled(chunk, copy) ? Optional.<Candidate>empty()
                     : candidateIn(chunk.part(next.getFirst().start(), chunk.blocks().end()), copy, rid, phase);
             if (found.isPresent()) {
                 return found;
@@ -387,9 +398,13 @@ final class CopyDesk {
                 .addAllInShare(Extent.messages(Code.wholeSectors(best.copy.k(), inShare(rid, best.copy.space(), best.blocks))))
                 .setReadsBack(moves && best.targets.stream().map(target -> maps.map().device(target.device()))
                         .anyMatch(one -> one.getVerified() || one.getVerifyVersion() != 0));
+        boolean needsProof = ChunkMap.isOwned(device) && !best.targets.stream().map(target -> maps.map().device(target.device()))
+                .allMatch(one -> one.getVerifyVersion() == 0 && (one.getVerifyAll() || (moves && !one.getVerified())));
+        // A cross-check would read the bad sectors that the job goes round.
+        job.setCrossChecks(needsProof && !errors.areKnownIn(best.copy.space(), best.blocks));
         var openings = new TreeMap<Copy, Long>();
         best.targets.forEach(target -> openings.put(target, maps.map().device(target.device()).getOpening()));
-        jobs.put(rid, new Job(job.build(), best.copy, openings, new ExtentSet(best.blocks)));
+        jobs.put(rid, new Job(job.build(), best.copy, openings, new ExtentSet(best.blocks), needsProof));
         long bytes = best.copy.bytes(Extent.blocks(best.blocks)) * best.targets.size();
         long lateNanos = Math.min(nowNanos - nextJobAtNanos, BURST.toNanos());
         nextJobAtNanos = nowNanos - lateNanos + bytes * Duration.ofSeconds(1).toNanos() / bytesPerSecond();
@@ -419,6 +434,9 @@ final class CopyDesk {
         if (!cleared.isEmpty()) {
             clear(draft, targets.stream().map(target -> ChunkMap.message(target, cleared)).toList());
         }
+        if (job.needsProof && !cleared.isEmpty()) {
+            verifyUnconfirmed(draft, job, job.message.getCrossChecks() ? ended.getUnconfirmedList() : Extent.messages(cleared));
+        }
         if (ended.getTrouble().isEmpty() || (ended.getUnreadableCount() > 0 && !ended.getTargetFailed())) {
             targets.forEach(troubles::remove);
         } else {
@@ -427,6 +445,26 @@ final class CopyDesk {
         }
         if (ended.getTargetFailed()) {
             devices.refusedWrite(draft, failing.device(), ended.getTrouble());
+        }
+    }
+
+    /// The job may have spread rot, which only the checksums can tell. A pass that is under way goes on, and another one follows it.
+    private void verifyUnconfirmed(DecisionDraft draft, Job job, List<dev.cairn.proto.Extent> unconfirmed) {
+        var space = job.copy.space();
+        var inUse = unconfirmed.stream().filter(one -> !Runs.badExtent(one)).map(Extent::of)
+                .flatMap(blocks -> job.unspoiled.within(blocks.start(), blocks.end(), Integer.MAX_VALUE).stream());
+        for (var unused : HealingDesk.unused(state.pools(), space)) {
+            inUse = inUse.flatMap(blocks -> unused.outside(blocks).stream());
+        }
+        // The pass over one fragment reads all others too.
+        var copies = inUse.findAny().map(blocks -> maps.map().chunkAt(space, blocks.start()))
+                .map(chunk -> job.copy.isFragment() ? List.of(job.copy) : chunk.copies()).orElse(List.of());
+        for (var copy : copies) {
+            var device = maps.map().device(copy.device());
+            var next = device.getVerifyVersion() != 0 ? device.toBuilder().setVerifyAgain(true) : ChunkMap.unverified(device, true);
+            if (!next.build().equals(device)) {
+                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(next));
+            }
         }
     }
 

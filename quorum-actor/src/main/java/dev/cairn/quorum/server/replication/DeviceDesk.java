@@ -292,6 +292,7 @@ public final class DeviceDesk {
 
     /// The device's copies miss whatever a trusted device has. The rest is left to the checksums.
     private void outdated(DecisionDraft draft, int nr, Predicate<VolumeDevice> isTrusted) {
+        maps.markOutdated(draft, nr);
         var map = maps.map();
         var change = ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(map.device(nr), true));
         for (var chunk : Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream()).toList()) {

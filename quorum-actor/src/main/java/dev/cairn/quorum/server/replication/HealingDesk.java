@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server.replication;
 
 import dev.cairn.allocator.ExtentSet;
+import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.ChunkMapDelta;
@@ -42,7 +43,7 @@ final class HealingDesk {
         // A reader with an old manifest may have met a block that has been freed and is half written or discarded. The copy that it
         // has found bad is then the newer one, and may be the only one that an open write has reached.
         // But a bad sector of a fragment takes only a write of all its blocks.
-        for (var unused : found.getBadSectors() && copy.isFragment() ? List.<ExtentSet>of() : unused(copy.space())) {
+        for (var unused : found.getBadSectors() && copy.isFragment() ? List.<ExtentSet>of() : unused(state.pools(), copy.space())) {
             blocks.toList().forEach(extent -> unused.within(extent.start(), extent.end(), Integer.MAX_VALUE).forEach(blocks::exclude));
         }
         var missed = maps.heldElsewhere(copy, blocks.toList());
@@ -72,8 +73,8 @@ final class HealingDesk {
         }
     }
 
-    private List<ExtentSet> unused(Role space) {
-        var pools = state.pools();
+    /// The blocks that no commit refers to. Their copies may differ.
+    static List<ExtentSet> unused(SpacePools pools, Role space) {
         var sets = new ArrayList<>(space == Role.DATA ? List.of(pools.dataFree()) : List.of(pools.metadataAvail(), pools.metadataFreed()));
         pools.holders().forEach(holder -> sets.add(space == Role.DATA ? pools.dataShare(holder) : pools.metadataShare(holder)));
         return sets;

@@ -5,6 +5,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.WriteReport;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.Runs;
@@ -57,7 +58,7 @@ public final class MapDesk {
 
     /// The listener hears of blocks that some copy has missed or has bad, whether or not its missing set had them already.
     void onTouched(BiConsumer<Copy, Extent> listener) {
-        touched = listener;
+        touched = touched.andThen(listener);
     }
 
     void startTerm(DecisionDraft draft) {
@@ -185,10 +186,19 @@ public final class MapDesk {
                 // The smaller half of the gaps is filled.
                 gaps.sort((a, b) -> Long.compare(a.count(), b.count()));
                 if (gaps.size() > extentsMax / 2) {
+                    markOutdated(draft, entry.getKey().device());
                     change(draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(entry.getKey(), gaps.subList(0, gaps.size() / 2))));
                     filled += gaps.size() / 2;
                 }
             }
+        }
+    }
+
+    /// To be called before blocks become missing on a device that may well have them. See [dev.cairn.replication.map.OverwriteRule].
+    void markOutdated(DecisionDraft draft, int deviceNr) {
+        var device = map().device(deviceNr);
+        if (ChunkMap.isOwned(device) && device.getOutdated() != VolumeDevice.Outdated.NOTICED) {
+            change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setOutdated(VolumeDevice.Outdated.NOTICED)));
         }
     }
 

@@ -72,6 +72,11 @@ final class ReadErrors {
         return !known;
     }
 
+    boolean areKnownIn(Role space, List<Extent> blocks) {
+        return sources.entrySet().stream()
+                .anyMatch(source -> source.getKey().space() == space && blocks.stream().anyMatch(source.getValue().suspect::overlaps));
+    }
+
     /// The blocks have been written, copied or freed.
     void forget(Role space, Extent blocks) {
         sources.forEach((copy, source) -> {

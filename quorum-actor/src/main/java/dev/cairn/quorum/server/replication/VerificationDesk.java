@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server.replication;
 
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.VolumeDevice;
@@ -16,6 +17,8 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /// Has copies held against their checksums: new ones, suspect ones, and those that stay while another one leaves. Only mounts know the
 /// checksums, so the desk names a node in the device's record, and that node's scrubber answers.
@@ -47,7 +50,7 @@ final class VerificationDesk {
             var device = maps.map().device(pass.getDevice());
             if (device != null && pass.getVersion() != 0 && pass.getVersion() == device.getVerifyVersion()) {
                 var next = ChunkMap.unverified(device, false);
-                if (!pass.getIncomplete()) {
+                if (!pass.getIncomplete() && !device.getVerifyAgain()) {
                     next.setVerified(true).setUnscrubbed(device.getUnscrubbed() && !device.getVerifyAll()).clearVerifyAll();
                 }
                 maps.change(draft, ChunkMapDelta.newBuilder().addDevices(next));
@@ -79,6 +82,7 @@ final class VerificationDesk {
     void tick(DecisionDraft draft) {
         var map = maps.map();
         able.keySet().retainAll(state.mounts().keySet());
+        map.devices().stream().map(VolumeDevice::getNr).toList().forEach(nr -> followPartners(draft, map.device(nr)));
         awaiting = new HashSet<>();
         if (isPossible() && !map.chunksWithLeavingCopies().isEmpty()) {
             map.chunksWithLeavingCopies().stream().map(dropRule()::unverified).forEach(awaiting::addAll);
@@ -105,11 +109,38 @@ final class VerificationDesk {
         }
     }
 
+    /// The devices that share chunks with an outdated one are verified before repair copies from them. They also take over from a
+    /// device that stays out during its pass, which may have stood for their fragments.
+    private void followPartners(DecisionDraft draft, VolumeDevice device) {
+        var map = maps.map();
+        if (device.getOutdated() != VolumeDevice.Outdated.CURRENT
+                && (!isPossible() || map.missing().keySet().stream().noneMatch(copy -> copy.device() == device.getNr()))) {
+            maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().clearOutdated()));
+        } else if (device.getOutdated() == VolumeDevice.Outdated.NOTICED && !device.getOut()) {
+            verifyPartners(draft, device.toBuilder().setOutdated(VolumeDevice.Outdated.VERIFYING).build(), _ -> true);
+        } else if (device.getVerifyAll() && device.getVerifyVersion() != 0 && staysOut(device)) {
+            verifyPartners(draft, device, Chunk::hasFragments);
+        }
+    }
+
+    private void verifyPartners(DecisionDraft draft, VolumeDevice device, Predicate<Chunk> which) {
+        var map = maps.map();
+        var change = ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(device, true));
+        Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream()).filter(chunk -> chunk.isOn(device.getNr())).filter(which)
+                .flatMapToInt(Chunk::deviceNumbers).filter(nr -> nr != device.getNr()).distinct()
+                .forEach(nr -> change.addDevices(ChunkMap.unverified(map.device(nr), true)));
+        maps.change(draft, change);
+    }
+
+    private boolean staysOut(VolumeDevice device) {
+        return maps.map().hasParity() && device.getOut()
+                && unixSeconds.getAsLong() - device.getOutSinceUnixSeconds() >= SKIPPED_AFTER_SECONDS;
+    }
+
     /// One device's pass reads all fragments of a chunk, and goes on without a device that stays out.
     private boolean mayBeSkipped(VolumeDevice device) {
-        var map = maps.map();
-        return map.hasParity() && device.getOut() && unixSeconds.getAsLong() - device.getOutSinceUnixSeconds() >= SKIPPED_AFTER_SECONDS
-                && map.devices().stream().anyMatch(other -> other.getNr() != device.getNr() && other.getVerifyVersion() != 0);
+        return staysOut(device)
+                && maps.map().devices().stream().anyMatch(other -> other.getNr() != device.getNr() && other.getVerifyVersion() != 0);
     }
 
     /// The device's own node if that can, or else the one that has begun.
