@@ -263,7 +263,13 @@ final class RepairHistory extends ClusterHistory {
     }
 
     void restoreAnImageBesideRot() {
-        disks.stream().filter(disk -> disk != imaged).forEach(redundancy::rot);
+        await("nothing is archived", () -> watchArchive().size() > 2);
+        imaged = (OwnedDisk) disk(map.device(redundancy.chunk(redundancy.blocks.getFirst()).copies().getFirst().device()).getUuid());
+        image = imaged.durable.clone();
+        await("nothing rots", () -> {
+            disks.stream().filter(disk -> disk != imaged).forEach(redundancy::rot);
+            return redundancy.damage().size() >= redundancy.blocks.size();
+        });
         await("the image cannot be restored", this::restoreImage);
     }
 
