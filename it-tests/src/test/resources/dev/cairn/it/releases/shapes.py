@@ -25,6 +25,9 @@ def show(what, code, text):
         value, end = json.JSONDecoder().raw_decode(text)
         lines.update(shape(value))
         text = text[end:].lstrip()
+    if not what.startswith('device list'):
+        # Other answers have this key only if somebody has just asked for it.
+        lines = {line for line in lines if '.devices[].used_bytes' not in line}
     for line in sorted(lines):
         print(f'{what}: {line}', flush=True)
 
