@@ -60,8 +60,8 @@ read_only() {
     umount -i "$work/bound"
     mount -i -o remount,ro "$mount"
     trap 'mount -i -o remount,rw "$mount"' EXIT
-    for order in resize recount upgrade 'copies --rate 1M'; do says 1 'is mounted read-only' cairn $order "$mount"; done
-    cairn copies --dry-run --rate 1M "$mount"
+    for order in resize recount upgrade 'copies --metadata 2'; do says 1 'is mounted read-only' cairn $order "$mount"; done
+    cairn copies --dry-run --metadata 2 "$mount"
 }
 
 untrusted_files() {
