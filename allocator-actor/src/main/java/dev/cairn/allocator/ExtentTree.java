@@ -22,6 +22,7 @@ final class ExtentTree {
     private long[] largests = new long[1];
     private int count;
     private long extents;
+    private LeafGroup changed;
 
     // The place, and the one before the last call of next().
     private int g, l, i = -1;
@@ -167,6 +168,7 @@ final class ExtentTree {
     }
 
     ByteString encoded() {
+        if (changed != null) changed.packIfDue();
         var encoder = new LeafGroup.Encoder();
         var endBytes = new int[GROUP_MAX];
         encoder.add(extents);
@@ -211,9 +213,15 @@ final class ExtentTree {
 
     // ---- changes at the place
 
+    /// The group of the place. A group is packed when the changes move on, so changes in address order pack each one once.
+    private LeafGroup changing() {
+        if (changed != null && changed != groups[g]) changed.packIfDue();
+        return changed = groups[g];
+    }
+
     /// The extent at the place has other bounds now, and is still between its neighbours.
     void set(long start, long end) {
-        var group = groups[g];
+        var group = changing();
         long[] leaf = group.open(l);
         long before = leaf[2 * i + 1] - leaf[2 * i], now = end - start;
         leaf[2 * i] = start;
@@ -221,7 +229,6 @@ final class ExtentTree {
         if (i == 0) firstChanged(group);
         if (now >= before) raise(group, now);
         else lower(group, before);
-        group.packIfDue();
     }
 
     /// Puts an extent behind the place, and before the next one.
@@ -234,7 +241,7 @@ final class ExtentTree {
             insertGroup(0, only);
             return;
         }
-        var group = groups[g];
+        var group = changing();
         int at = i + 1, size = group.sizes[l];
         long[] leaf = group.open(l);
         if (size < LEAF_MAX) {
@@ -242,7 +249,6 @@ final class ExtentTree {
             group.sizes[l]++;
             if (at == 0) firstChanged(group);
             raise(group, end - start);
-            group.packIfDue();
             return;
         }
         // An ascending fill leaves full leaves behind instead of halves.
@@ -256,13 +262,11 @@ final class ExtentTree {
         if (l == 0) firsts[g] = left[0];
         largests[g] = group.largest();
         insertLeaf(l + 1, right, rightSize, append);
-        group.packIfDue();
     }
 
     /// Takes the extent at the place away.
     void delete() {
-        var group = groups[g];
-        group.packIfDue();
+        var group = changing();
         long[] leaf = group.open(l);
         long before = leaf[2 * i + 1] - leaf[2 * i];
         int size = --group.sizes[l];

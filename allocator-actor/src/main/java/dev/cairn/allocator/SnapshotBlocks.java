@@ -1,11 +1,9 @@
 package dev.cairn.allocator;
 
-import com.google.protobuf.ByteString;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.StoredSnapshots;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.function.Consumer;
 
 /// Knows which blocks of one device each snapshot has, without a list of them. Snapshots are counted from the oldest.
 ///
@@ -15,7 +13,12 @@ import java.util.function.Consumer;
 /// snapshots. So a new snapshot costs nothing, and memory grows with the changes since the oldest.
 public final class SnapshotBlocks {
     /// `born` came into use in this period and is not free again. The live volume let go of `died` in it, and a snapshot has them.
-    private record Period(ExtentSet born, ExtentSet died) {}
+    private static final class Period {
+        ExtentSet born = new ExtentSet();
+        ExtentSet died = new ExtentSet();
+        /// Of the snapshot that begins the period: the blocks that died in it, and were born in the period before.
+        long uniqueBlocks;
+    }
 
     private final List<Period> periods = new ArrayList<>();
     private final ExtentSet kept = new ExtentSet();
@@ -35,7 +38,7 @@ public final class SnapshotBlocks {
     }
 
     void create() {
-        periods.add(new Period(new ExtentSet(), new ExtentSet()));
+        periods.add(new Period());
     }
 
     void use(Extent extent) {
@@ -49,57 +52,75 @@ public final class SnapshotBlocks {
         for (var older : now.born.outside(extent)) {
             now.died.add(older);
             kept.add(older);
+            now.uniqueBlocks += count() == 1 ? older.count() : periods.get(count() - 2).born.blocksWithin(older.start(), older.end());
         }
         var free = now.born.within(extent.start(), extent.end(), Integer.MAX_VALUE);
         free.forEach(now.born::remove);
         return free;
     }
 
-    /// The blocks that only this snapshot has.
-    public List<Extent> unique(int snapshot) {
-        var unique = new ArrayList<Extent>();
-        forEachUnique(snapshot, unique::add);
-        return unique;
-    }
-
-    /// Their number, without a list that would take twice the memory of the set.
+    /// How many blocks only this snapshot has.
     public long uniqueBlocks(int snapshot) {
-        long[] sum = {0};
-        forEachUnique(snapshot, extent -> sum[0] += extent.count());
-        return sum[0];
+        return periods.get(snapshot).uniqueBlocks;
     }
 
-    private void forEachUnique(int snapshot, Consumer<Extent> visitor) {
-        periods.get(snapshot).died.forEach((start, count) -> {
-            if (snapshot == 0) visitor.accept(new Extent(start, count));
-            else periods.get(snapshot - 1).born.within(start, start + count, Integer.MAX_VALUE).forEach(visitor);
-        });
+    long extents() {
+        return kept.extents() + periods.stream().mapToLong(period -> period.born.extents() + period.died.extents()).sum();
     }
 
-    /// Joins the periods on both sides of the snapshot. Returns the blocks that become free.
-    List<Extent> delete(int snapshot) {
-        var free = unique(snapshot);
-        free.forEach(kept::remove);
+    /// How many of the blocks were born in the period that this snapshot ends. Before the oldest one, all count.
+    private long bornJustBefore(int snapshot, ExtentSet blocks) {
+        return snapshot == 0 ? blocks.blocks() : common(blocks, periods.get(snapshot - 1).born).blocks();
+    }
+
+    private static ExtentSet common(ExtentSet one, ExtentSet other) {
+        var larger = one.extents() > other.extents() ? one : other;
+        var common = new ExtentSet();
+        (one.extents() > other.extents() ? other : one)
+                .forEach((start, count) -> larger.within(start, start + count, Integer.MAX_VALUE).forEach(common::add));
+        return common;
+    }
+
+    /// Adds the smaller set to the larger one.
+    private static ExtentSet joined(ExtentSet one, ExtentSet other) {
+        var larger = one.extents() > other.extents() ? one : other;
+        (one.extents() > other.extents() ? other : one).forEach(larger::add);
+        return larger;
+    }
+
+    /// Joins the periods on both sides of the snapshot, and returns the blocks that become free. The cost follows the changes in the
+    /// periods beside the snapshot.
+    ExtentSet delete(int snapshot) {
         var after = periods.remove(snapshot);
+        if (snapshot < count()) {
+            var next = periods.get(snapshot);
+            next.uniqueBlocks = bornJustBefore(snapshot, next.died) + (snapshot == 0 ? 0 : next.uniqueBlocks);
+        }
+        var free = after.died;
         if (snapshot > 0) {
             var before = periods.get(snapshot - 1);
+            free = common(after.died, before.born);
             free.forEach(before.born::remove);
             free.forEach(after.died::remove);
-            after.born.forEach(before.born::add);
-            after.died.forEach(before.died::add);
+            before.uniqueBlocks += bornJustBefore(snapshot - 1, after.died);
+            before.born = joined(before.born, after.born);
+            before.died = joined(before.died, after.died);
         }
+        free.forEach(kept::remove);
         return free;
     }
 
     public StoredSnapshots.Blocks store(int snapshot) {
         var period = periods.get(snapshot);
-        return StoredSnapshots.Blocks.newBuilder().setBorn(ByteString.copyFrom(period.born.encode()))
-                .setDied(ByteString.copyFrom(period.died.encode())).build();
+        return StoredSnapshots.Blocks.newBuilder().setBorn(period.born.encoded()).setDied(period.died.encoded()).build();
     }
 
     /// Appends a snapshot that [#store] has written.
     public void restore(StoredSnapshots.Blocks stored) {
-        var period = new Period(ExtentSet.decode(stored.getBorn().toByteArray()), ExtentSet.decode(stored.getDied().toByteArray()));
+        var period = new Period();
+        period.born = ExtentSet.decode(stored.getBorn());
+        period.died = ExtentSet.decode(stored.getDied());
+        period.uniqueBlocks = bornJustBefore(count(), period.died);
         period.died.forEach(kept::add);
         periods.add(period);
     }

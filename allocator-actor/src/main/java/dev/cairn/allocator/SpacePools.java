@@ -315,8 +315,12 @@ public final class SpacePools {
 
     /// @param index counted from the oldest
     public void deleteSnapshot(int index) {
-        metadataUsed -= addAll(metadataFreed, metadataSnapshots.delete(index));
-        dataUsed -= addAll(dataFree, dataSnapshots.delete(index));
+        var metadata = metadataSnapshots.delete(index);
+        metadata.forEach(metadataFreed::add);
+        metadataUsed -= metadata.blocks();
+        var data = dataSnapshots.delete(index);
+        data.forEach(dataFree::add);
+        dataUsed -= data.blocks();
     }
 
     /// The holder gives blocks of its share back. No manifest has ever named them, so they can be granted at once.
@@ -427,6 +431,8 @@ public final class SpacePools {
                         .setTotal(policy.dataBlocks()).setUsed(dataUsed + dataFirst).setSnapshots(dataSnapshots.kept().blocks())
                         .setFree(dataFree.blocks() - dataReserved()).setReserved(dataReserved()).setHeld(dataHeld))
                 .setInodeCount(inodes).setSnapshotCount(dataSnapshots.count()).setDataSurplus(dataSurplus)
+                .setFreeExtents(dataFree.extents() + metadataAvail.extents() + metadataFreed.extents())
+                .setSnapshotExtents(dataSnapshots.extents() + metadataSnapshots.extents())
                 .build();
     }
 
