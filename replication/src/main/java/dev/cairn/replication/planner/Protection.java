@@ -31,7 +31,7 @@ public final class Protection {
         this.withUsage = withUsage;
     }
 
-    /// @param withUsage also count the used bytes of each device, which looks at every free extent of the volume
+    /// @param withUsage also count the used bytes of each device
     public static CopiesReport.Builder report(ChunkMap map, SpacePools pools, Spread spread, boolean withUsage) {
         return new Protection(map, pools, spread, withUsage).report();
     }

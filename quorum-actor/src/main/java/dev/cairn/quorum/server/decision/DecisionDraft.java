@@ -22,6 +22,8 @@ import java.util.List;
 public final class DecisionDraft {
     /// A grant is one event and one message: a pool of crumbs gives less in one refill rather than a huge message.
     private static final int GRANT_EXTENTS_MAX = 512;
+    /// A tick shares a journal entry of at most 4 MiB with up to 1 MiB of requests.
+    private static final int BACKGROUND_BYTES_MAX = 512 << 10;
     /// For each grant: a directory takes one, and a commit of thousands is nothing unusual.
     private static final long INODE_GROUPS = 4096;
     /// Seqs are reserved many at a time, so that a lock can have one without a write to the journal.
@@ -32,6 +34,7 @@ public final class DecisionDraft {
     private final List<Fencing.Mount> fences = new ArrayList<>();
     private final List<ServerEvent> events = new ArrayList<>();
     private final List<ServerMessage> sends = new ArrayList<>();
+    private long eventBytes;
     private long nextSeq;
 
     public DecisionDraft(ServerState state) {
@@ -44,6 +47,7 @@ public final class DecisionDraft {
         var decision = new Decision(fences, events, sends);
         fences.clear();
         events.clear();
+        eventBytes = 0;
         sends.clear();
         return decision;
     }
@@ -52,6 +56,12 @@ public final class DecisionDraft {
         var numbered = event.setNr(state.eventNr() + 1).build();
         state.apply(numbered);
         events.add(numbered);
+        eventBytes += numbered.getSerializedSize();
+    }
+
+    /// Whether work in the background may add another event, of at most 1 MiB. Otherwise the work waits for the next tick.
+    public boolean hasRoom() {
+        return eventBytes < BACKGROUND_BYTES_MAX;
     }
 
     public void fence(Fencing.Mount mount) {

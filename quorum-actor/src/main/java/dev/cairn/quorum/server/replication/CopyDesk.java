@@ -30,6 +30,7 @@ import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongPredicate;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -44,8 +45,10 @@ final class CopyDesk {
     private static final int JOB_EXTENTS_MAX = 1024;
     /// A dead machine leaves thousands of copies to fill. A tick looks at so many of them, and a claim compares the first few.
     static final int COPIES_PER_TICK = 500;
+    /// A tick looks at so many missing extents, and clears as many.
+    static final int EXTENTS_PER_TICK = 4096;
     private static final int CANDIDATES_MAX = 16;
-    /// With parity each gap between files would split the missing sets of many fragments. That ends at so many extents in all.
+    /// Each gap between files would split a missing set, and an old volume has millions. That ends at so many extents in all.
     static final int SPLIT_EXTENTS_MAX = 1 << 14;
     /// A mount that finds no job asks again at its next tick, so the rate holds only over this time.
     private static final Duration BURST = Duration.ofSeconds(1);
@@ -77,8 +80,9 @@ final class CopyDesk {
     private final Map<Copy, Trouble> troubles = new TreeMap<>();
     private List<Copy> queue = List.of();
     private long queueAgeTicks;
-    /// The next tick looks for free blocks in the copies behind this one. Null: from the first.
-    private Copy lastSwept;
+    /// The next tick looks for free blocks from this copy and block on. Null: from the first copy.
+    private Copy sweepCopy;
+    private long sweepBlock;
     private long jobsGiven;
     private long copiedBytes;
     private long nextJobAtNanos;
@@ -172,26 +176,44 @@ final class CopyDesk {
         jobs.keySet().retainAll(state.mounts().keySet());
         troubles.keySet().retainAll(maps.map().missing().keySet());
         draft.dataChoice.avoid(troubles.keySet().stream().map(Copy::device).collect(Collectors.toSet()));
-        var cleared = new ArrayList<CopyBlocks>();
         queueAgeTicks++;
-        var missing = maps.map().missing().navigableKeySet();
-        var swept = (lastSwept == null ? missing : missing.tailSet(lastSwept, false)).stream().limit(COPIES_PER_TICK).toList();
-        lastSwept = swept.size() < COPIES_PER_TICK ? null : swept.getLast();
-        long extents = missing.stream().filter(maps.map()::isIn).mapToLong(copy -> maps.map().missing().get(copy).extents()).sum();
-        for (var copy : repairable(swept).toList()) {
-            var free = freeAndMissing(copy, extents < SPLIT_EXTENTS_MAX || !maps.map().hasParity());
-            extents += free.size();
-            if (!free.isEmpty()) {
-                cleared.add(ChunkMap.message(copy, free));
-            }
-        }
-        clear(draft, cleared);
-        for (var copy : swept) {
-            var remnants = FragmentRules.remnants(maps.map(), copy, state.pools().dataFree());
+        for (var copy : sweep(draft)) {
+            var remnants = draft.hasRoom() ? FragmentRules.remnants(maps.map(), copy, state.pools().dataFree()) : List.<CopyBlocks>of();
             if (!remnants.isEmpty()) {
                 maps.change(draft, ChunkMapDelta.newBuilder().addAllMissed(remnants));
             }
         }
+    }
+
+    /// Clears the free blocks in the next part of the missing sets, and returns the copies whose end it has reached.
+    private List<Copy> sweep(DecisionDraft draft) {
+        var missing = maps.map().missing();
+        long extents = missing.keySet().stream().filter(maps.map()::isIn).mapToLong(copy -> missing.get(copy).extents()).sum();
+        var copies = (sweepCopy == null ? missing : missing.tailMap(sweepCopy, true)).keySet().stream().limit(COPIES_PER_TICK).toList();
+        var repairable = repairable(copies).collect(Collectors.toSet());
+        var cleared = new ArrayList<CopyBlocks>();
+        var swept = new ArrayList<Copy>();
+        int left = EXTENTS_PER_TICK;
+        for (int i = 0; i < copies.size() && left > 0; i++) {
+            var copy = copies.get(i);
+            long from = copy.equals(sweepCopy) ? sweepBlock : 0;
+            var seen = repairable.contains(copy) ? missing.get(copy).within(from, Long.MAX_VALUE, left) : List.<Extent>of();
+            var free = freeAndMissing(copy, seen, extents < SPLIT_EXTENTS_MAX);
+            if (!free.isEmpty()) {
+                cleared.add(ChunkMap.message(copy, free));
+            }
+            boolean ended = seen.size() < left;
+            if (ended) {
+                swept.add(copy);
+            }
+            sweepCopy = ended ? missing.higherKey(copy) : copy;
+            sweepBlock = ended ? 0 : seen.getLast().end();
+            extents += free.size();
+            left -= Math.max(seen.size(), free.size());
+        }
+        sweepCopy = copies.isEmpty() ? null : sweepCopy;
+        clear(draft, cleared);
+        return swept;
     }
 
     /// Those of the copies whose missing blocks no mount and no job writes.
@@ -210,14 +232,14 @@ final class CopyDesk {
     /// Free blocks need no I/O. Those in a share do: a write may be flushed by one commit and referred to by the next.
     ///
     /// @param maySplit otherwise a gap stays missing until the jobs have reached it
-    private List<Extent> freeAndMissing(Copy copy, boolean maySplit) {
+    private List<Extent> freeAndMissing(Copy copy, List<Extent> missing, boolean maySplit) {
         var free = new ArrayList<Extent>();
-        maps.map().missing().get(copy).forEach((start, count) -> {
+        for (var blocks : missing) {
             for (var pool : freePools(copy.space())) {
-                int extentsMax = maySplit ? MapDesk.EXTENTS_MAX : pool.overlaps(start, 1) ? 1 : 0;
-                free.addAll(pool.within(start, start + count, Math.clamp(MapDesk.EXTENTS_MAX - free.size(), 0, extentsMax)));
+                int extentsMax = maySplit ? EXTENTS_PER_TICK : pool.overlaps(blocks.start(), 1) ? 1 : 0;
+                free.addAll(pool.within(blocks.start(), blocks.end(), Math.clamp(EXTENTS_PER_TICK - free.size(), 0, extentsMax)));
             }
-        });
+        }
         return FragmentRules.withoutSharedSectors(copy, free, maps.map().missing().get(copy));
     }
 
@@ -237,9 +259,11 @@ final class CopyDesk {
             return Optional.empty();
         }
         var busy = busyDevices(nowNanos);
+        var comparedExtents = new AtomicInteger();
         return ready(queue(), busy, nowNanos).filter(copy -> !convertsOnto(busy, copy))
                 .flatMap(copy -> candidate(copy, rid, phase).stream())
                 .filter(one -> ready(one.targets, busy, nowNanos).count() == one.targets.size()).limit(CANDIDATES_MAX)
+                .takeWhile(one -> comparedExtents.getAndAdd(one.blocks.size()) < JOB_EXTENTS_MAX)
                 .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
                         .thenComparingInt(Candidate::distance));
     }
@@ -353,14 +377,15 @@ final class CopyDesk {
         var passed = new ArrayList<>(freePools(space));
         state.mounts().keySet().stream().filter(other -> other != rid && works.test(other)).forEach(one -> passed.add(share(one, space)));
         for (int i = 0; i < missing.size() && blocksLeft > 0 && blocks.size() < JOB_EXTENTS_MAX; i++) {
-            var held = errors.readable(target, sources, missing.get(i), phase);
-            for (var pool : passed) {
-                pool.within(missing.get(i).start(), missing.get(i).end(), Integer.MAX_VALUE).forEach(held::exclude);
-            }
-            for (var extent : held.within(0, Long.MAX_VALUE, JOB_EXTENTS_MAX - blocks.size())) {
-                if (blocksLeft > 0) {
-                    blocks.add(new Extent(extent.start(), Math.min(blocksLeft, extent.count())));
-                    blocksLeft -= blocks.getLast().count();
+            for (var held : errors.readable(target, sources, missing.get(i), phase).toList()) {
+                for (long at = held.start(); at < held.end() && blocksLeft > 0 && blocks.size() < JOB_EXTENTS_MAX; ) {
+                    var gap = firstOfAny(passed, at, held.end());
+                    long count = Math.min(blocksLeft, gap.map(Extent::start).orElse(held.end()) - at);
+                    if (count > 0) {
+                        blocks.add(new Extent(at, count));
+                        blocksLeft -= count;
+                    }
+                    at = gap.orElse(held).end();
                 }
             }
         }
@@ -372,6 +397,10 @@ final class CopyDesk {
         blocks.stream().map(target::roundedOutwards).flatMap(one -> neighbours.within(one.start(), one.end(), Integer.MAX_VALUE).stream())
                 .forEach(one -> errors.readable(target, sources, one, phase).toList().forEach(sectors::include));
         return sectors.toList();
+    }
+
+    private static Optional<Extent> firstOfAny(List<ExtentSet> sets, long from, long to) {
+        return sets.stream().flatMap(set -> set.within(from, to, 1).stream()).min(Comparator.comparingLong(Extent::start));
     }
 
     /// 0 when the mount's node has the target, 1 when it has a source, 2 when the bytes would cross the network twice. In that case it is
@@ -433,6 +462,7 @@ final class CopyDesk {
         }
         if (!cleared.isEmpty()) {
             clear(draft, targets.stream().map(target -> ChunkMap.message(target, cleared)).toList());
+            clearGaps(draft, List.copyOf(targets), Extent.of(job.message.getTarget().getBlocksList()));
         }
         if (job.needsProof && !cleared.isEmpty()) {
             verifyUnconfirmed(draft, job, job.message.getCrossChecks() ? ended.getUnconfirmedList() : Extent.messages(cleared));
@@ -466,6 +496,14 @@ final class CopyDesk {
                 maps.change(draft, ChunkMapDelta.newBuilder().addDevices(next));
             }
         }
+    }
+
+    /// Clears the free blocks between those of a job. A sweep passes over a copy that has a job, so they would pile up in its missing set.
+    private void clearGaps(DecisionDraft draft, List<Copy> targets, List<Extent> ofJob) {
+        clear(draft, repairable(targets).map(copy -> {
+            var gaps = maps.map().missing(copy).within(ofJob.getFirst().start(), ofJob.getLast().end(), JOB_EXTENTS_MAX);
+            return ChunkMap.message(copy, freeAndMissing(copy, gaps, false));
+        }).filter(free -> free.getBlocksCount() > 0).toList());
     }
 
     /// The source is verified when repair has ended, which heals the blocks or names their files. Until then jobs prefer other sources.

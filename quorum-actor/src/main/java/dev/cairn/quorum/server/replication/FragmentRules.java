@@ -43,7 +43,7 @@ final class FragmentRules {
     }
 
     /// The **remnants** beside a fragment that misses blocks: too few of its code hold them, and another code has them. The remnants
-    /// have to become missing, so that one job can make all fragments anew.
+    /// have to become missing, so that one job can make all fragments anew. It gives only the first ones, of one chunk.
     static List<CopyBlocks> remnants(ChunkMap map, Copy fragment, ExtentSet free) {
         var missing = map.missing().get(fragment);
         if (missing == null || !fragment.isFragment()) {
@@ -52,7 +52,7 @@ final class FragmentRules {
         var remnants = new ArrayList<CopyBlocks>();
         long first = missing.within(0, missing.end(), 1).getFirst().start();
         for (var part : map.chunks(fragment.space(), new Extent(first, missing.end() - first))) {
-            if (part.hasOtherCodeThan(fragment.k()) && part.staying().contains(fragment)) {
+            if (remnants.isEmpty() && part.hasOtherCodeThan(fragment.k()) && part.staying().contains(fragment)) {
                 addRemnants(map, part, ofCode(fragment, part.copies()), free, remnants);
             }
         }
@@ -65,7 +65,7 @@ final class FragmentRules {
                 .forEach(blocks::exclude);
         for (var copy : own) {
             var held = blocks.toList().stream().flatMap(extent -> map.held(copy, extent).stream())
-                    .flatMap(extent -> free.outside(extent).stream()).toList();
+                    .flatMap(extent -> free.outside(extent).stream()).limit(CopyDesk.EXTENTS_PER_TICK).toList();
             if (!held.isEmpty()) {
                 remnants.add(ChunkMap.message(copy, held));
             }

@@ -176,19 +176,17 @@ public final class MapDesk {
         var missing = map().missing();
         boolean crowded = missing.values().stream().mapToLong(ExtentSet::extents).sum() > ALL_EXTENTS_MAX;
         int extentsMax = crowded ? Math.clamp(ALL_EXTENTS_MAX / missing.size(), 2, EXTENTS_MAX) : EXTENTS_MAX;
-        int filled = 0;
         for (var entry : List.copyOf(missing.entrySet())) {
             var blocks = entry.getValue();
-            // The events of one tick have to fit into one entry of the journal.
-            if (blocks.extents() > extentsMax && filled < EXTENTS_MAX) {
+            if (blocks.extents() > extentsMax && draft.hasRoom()) {
                 long first = blocks.within(0, blocks.end(), 1).getFirst().start();
                 var gaps = heldElsewhere(entry.getKey(), List.of(new Extent(first, blocks.end() - first)));
                 // The smaller half of the gaps is filled.
                 gaps.sort((a, b) -> Long.compare(a.count(), b.count()));
                 if (gaps.size() > extentsMax / 2) {
                     markOutdated(draft, entry.getKey().device());
-                    change(draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(entry.getKey(), gaps.subList(0, gaps.size() / 2))));
-                    filled += gaps.size() / 2;
+                    var filled = gaps.subList(0, Math.min(EXTENTS_MAX, gaps.size() / 2));
+                    change(draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(entry.getKey(), filled)));
                 }
             }
         }

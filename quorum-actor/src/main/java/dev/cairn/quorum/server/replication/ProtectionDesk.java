@@ -37,6 +37,7 @@ final class ProtectionDesk {
     private Set<Copy> countedMissing = Set.of();
     private long countedVersion = -1;
     private long countedAtCopiedBytes;
+    private long restTicks;
     private long ticksSinceCount;
 
     ProtectionDesk(ServerState state, CopyDesk copies, PlacementDesk placement, VerificationDesk verification, ServerSettings settings,
@@ -69,7 +70,7 @@ final class ProtectionDesk {
         // Without a change of the map only the blocks in use change, and those matter only where a copy is behind or out.
         boolean same = map.version() == countedVersion && map.missing().isEmpty() && !counted.getDevices(0).hasUsedBytes()
                 && map.hasOwnedDevices() && map.devices().stream().noneMatch(VolumeDevice::getOut);
-        boolean due = !same && ticksSinceCount >= map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK;
+        boolean due = !same && ticksSinceCount >= restTicks;
         // A copy that begins to miss blocks lowers what the volume survives, which must not wait for the next count.
         boolean weakened = counted.getUnderprotectedBytes() == 0 && !countedMissing.containsAll(map.missing().keySet());
         if (withUsage || due || weakened || !situation.equals(countedFor)) {
@@ -80,6 +81,8 @@ final class ProtectionDesk {
             countedVersion = map.version();
             countedAtCopiedBytes = copies.copiedBytes();
             ticksSinceCount = 0;
+            restTicks = map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK
+                    + map.missing().values().stream().mapToLong(ExtentSet::extents).sum() / CopyDesk.EXTENTS_PER_TICK;
         }
         var report = counted.toBuilder().setLacksRoom(placement.lacksRoom()).setRebuildShortfallBytes(placement.rebuildShortfallBytes())
                 .setConversionWait(placement.conversionWait());

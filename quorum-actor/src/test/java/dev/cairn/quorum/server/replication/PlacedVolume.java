@@ -50,6 +50,7 @@ public final class PlacedVolume {
     /// The mount ends each pass as soon as it is asked for.
     boolean verifies = true;
     long nowNanos;
+    long tickBytesMax;
     private final PlacementDesk placement = new PlacementDesk(state, maps, this::seconds);
     private final ProtectionDesk protection =
             new ProtectionDesk(state, copies, placement, verification, ServerSettings.DEFAULT, this::seconds);
@@ -148,7 +149,7 @@ public final class PlacedVolume {
             List.copyOf(map.devices()).forEach(this::verified);
         }
         protection.tick();
-        draft.take();
+        tickBytesMax = Math.max(tickBytesMax, draft.take().events().stream().mapToLong(ServerEvent::getSerializedSize).sum());
     }
 
     void verified(VolumeDevice asked) {

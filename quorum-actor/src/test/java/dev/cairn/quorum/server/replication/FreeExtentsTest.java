@@ -1,0 +1,106 @@
+package dev.cairn.quorum.server.replication;
+
+import static dev.cairn.quorum.server.replication.PlacedVolume.MIB;
+import static dev.cairn.quorum.server.replication.PlacedVolume.RID;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.allocator.HolderId;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.replication.map.Code;
+import dev.cairn.replication.planner.Spread;
+import java.lang.management.ManagementFactory;
+import java.util.Arrays;
+import java.util.List;
+import java.util.SplittableRandom;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/// The server of a machine with 18 disks of 16 TB, 85 % full, with `-Dcairn.extents` free extents. It prints the CPU times
+/// of docs/reference/timings.md, and asserts sizes.
+@Tag("slow")
+class FreeExtentsTest {
+    private static final long DISK_BYTES = 16_000_000_000_000L;
+    private static final long EXTENTS = Long.getLong("cairn.extents", 2_000_000);
+    private static final HolderId MOUNT = HolderId.mount(RID);
+
+    private final PlacedVolume volume = new PlacedVolume(DISK_BYTES);
+    private final SplittableRandom random = new SplittableRandom(1);
+
+    private static void measure(String what, int times, Runnable step) {
+        var clock = ManagementFactory.getThreadMXBean();
+        var nanos = new long[times];
+        for (int i = 0; i < times; i++) {
+            long start = clock.getCurrentThreadCpuTime();
+            step.run();
+            nanos[i] = clock.getCurrentThreadCpuTime() - start;
+        }
+        Arrays.sort(nanos);
+        System.out.printf("%-40s median %7.1f ms, longest %7.1f ms%n", what, nanos[times / 2] / 1e6, nanos[times - 1] / 1e6);
+    }
+
+    /// @param reachedPercent how full the volume has once been
+    private void age(int reachedPercent) {
+        var pools = volume.state.pools();
+        long period = pools.dataFree().blocks() * reachedPercent / 100 / EXTENTS;
+        var reached = new ExtentSet(pools.dataFree().toList()).takeLowest(period * EXTENTS);
+        pools.grant(MOUNT, List.of(), reached);
+        for (var blocks : reached) {
+            for (long at = blocks.start(); at + period <= blocks.end(); at += period) {
+                long gap = 1 + random.nextLong(2 * period * (reachedPercent - 85) / reachedPercent);
+                pools.returnData(MOUNT, new Extent(at, gap));
+                pools.useData(MOUNT, new Extent(at + gap, period - gap));
+            }
+        }
+    }
+
+    private void freeScatteredBlocks(int count) {
+        var pools = volume.state.pools();
+        for (int freed = 0; freed < count; ) {
+            var block = new Extent(random.nextLong(pools.dataFree().end()), 1);
+            if (pools.dataIsUsed(block)) {
+                pools.freeDataInto(MOUNT, block);
+                freed++;
+            }
+        }
+        pools.dataShare(MOUNT).toList().forEach(blocks -> pools.returnData(MOUNT, blocks));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2, 92", "4+2, 92", "4+2, 100"})
+    void aRebuildKeepsEntriesAndTheMapSmall(String form, int reachedPercent) {
+        for (int disk = 1; disk < 18; disk++) {
+            volume.add("a", DISK_BYTES);
+        }
+        volume.order(ManageCopies.newBuilder().setPolicy(Code.parse(form).applyTo(CopyPolicy.newBuilder())));
+        volume.settle();
+        age(reachedPercent);
+        var pools = volume.state.pools();
+        System.out.printf("%s, once %d %% full: %d free extents%n", form, reachedPercent, pools.dataFree().extents());
+        measure("1000 scattered extents are freed", 20, () -> freeScatteredBlocks(1000));
+        measure("a checkpoint", 5, () -> assertThat(volume.state.snapshot().getSerializedSize()).isLessThan((int) (8 * EXTENTS)));
+        measure("a refill", 20, () -> assertThat(volume.draft.dataChoice.choose(RID, 0, 512)).isNotEmpty());
+        pools.createSnapshot();
+        freeScatteredBlocks(20_000);
+        measure("a snapshot of 20000 extents is deleted", 1, () -> pools.deleteSnapshot(0));
+
+        volume.setOut(5, true);
+        volume.nowNanos += Spread.REBUILD_AFTER.toNanos();
+        volume.tickBytesMax = 0;
+        measure("a tick that plans the rebuild", 30, volume::tick);
+        measure("the count for status", 5, volume::report);
+        measure("a refill while degraded", 20, () -> volume.draft.dataChoice.choose(RID, 0, 512));
+        measure("a copy job is claimed and ended", 100, volume::runJob);
+        volume.draft.take();
+        measure("a tick during the rebuild", 20, volume::tick);
+        int mapBytes = volume.map.toMessage().getSerializedSize();
+        System.out.printf("largest entry %d bytes; map of %d chunks, %d bytes; %d bytes rebuilt%n", volume.tickBytesMax,
+                volume.map.chunkCount(), mapBytes, volume.copies.copiedBytes());
+        assertThat(volume.tickBytesMax).isLessThan(2 * MIB);
+        assertThat((long) mapBytes).isLessThan(4 * MIB);
+        assertThat(volume.copies.copiedBytes() > 0 || reachedPercent == 100).as("free chunks are used for the rebuild").isTrue();
+    }
+}
