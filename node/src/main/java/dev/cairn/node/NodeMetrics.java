@@ -53,6 +53,8 @@ final class NodeMetrics {
         space("metadata", SpaceReport::getMetadata);
         space("data", SpaceReport::getData);
         gauge("cairn.inodes", "Inodes in the volume", () -> look().report().getSpace().getInodeCount());
+        gauge("cairn.free.extents", "Extents that the free space consists of", () -> look().report().getSpace().getFreeExtents());
+        gauge("cairn.snapshot.extents", "Extents that the server keeps for snapshots", () -> look().report().getSpace().getSnapshotExtents());
         gauge("cairn.term", "Term of the server that this node last heard", () -> look().report().getTerm());
         gauge("cairn.mounts", "Mounts that this node serves", () -> look().servingMounts());
         gauge("cairn.ready", "1 when usable, as /ready says", () -> look().ready() ? 1 : 0);
@@ -91,6 +93,8 @@ final class NodeMetrics {
         server("cairn.merge.jobs", "Merge jobs that mounts are working on", ServerStatus::mergeJobs);
         server("cairn.server.requests", "Requests that this server has taken in its term", ServerStatus::requests);
         server("cairn.server.batches", "Batches of requests that this server has journalled in its term", ServerStatus::batches);
+        server("cairn.server.step.longest.seconds", "Longest step of the server in the last minute or two, without waits for the journal",
+                status -> status.longestStep().toNanos() / 1e9);
         server("cairn.server.mounts", "Mounts that the server knows", ServerStatus::mounts);
         server("cairn.runs", "Live runs of the volume", status -> status.runsByLevel().stream().mapToInt(Integer::intValue).sum());
         server("cairn.limits.exceeded", "Soft limits that are exceeded", status -> status.exceeded().size());

@@ -7,6 +7,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.ServerSnapshot;
+import dev.cairn.quorum.journal.Ropes;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
 import java.io.IOException;
@@ -38,7 +39,7 @@ public final class CairnSerializer extends SerializerWithStringManifest {
 
     /// A snapshot as the journal keeps it, for a program without actors.
     public static PersistedObject persisted(ServerSnapshot snapshot) {
-        return PersistedObject.newBuilder().setSerializerId(ID).setManifest(SNAPSHOT).setBytes(snapshot.toByteString()).build();
+        return PersistedObject.newBuilder().setSerializerId(ID).setManifest(SNAPSHOT).setBytes(Ropes.serialize(snapshot)).build();
     }
 
     private ActorRefResolver resolver() {

@@ -31,6 +31,8 @@ import java.util.stream.Stream;
 
 /// Looks at the slots, the server, the mount and the devices of an open volume for `status`. It changes nothing.
 public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
+    /// The server's set, the journal's last snapshot of it, and the events since.
+    private static final int HEAP_BYTES_PER_EXTENT = 10;
     /// Longer than any wait on a sound volume.
     private static final Duration LONG_WAIT = Duration.ofSeconds(10);
 
@@ -139,6 +141,11 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
 
     private void addOfServer(ServerStatus server, List<Condition> found) {
         server.problem().ifPresent(problem -> found.add(new Condition(Name.SERVER_TROUBLE, problem)));
+        if (!server.restarts().isEmpty()) found.add(new Condition(Name.SERVER_RESTARTING, server.restarts()));
+        // Any slot may get the server.
+        if (server.phase() == ServerStatus.Phase.SERVING || volume.server().slots().isPresent()) {
+            space().flatMap(space -> ofHeap(space, Runtime.getRuntime().maxMemory())).ifPresent(found::add);
+        }
         if (server.metadataLow()) {
             found.add(new Condition(Name.METADATA_LOW, "the metadata device has only its reserve left"
                     + heldBySnapshots(server.space().getMetadata())));
@@ -153,6 +160,14 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                     + (server.exceeded().size() == 1 ? "" : ", and %d more".formatted(server.exceeded().size() - 1))));
         }
         found.addAll(ofArchive(server.archive().agents(), server.archive().longestWait()));
+    }
+
+    static Optional<Condition> ofHeap(SpaceReport space, long heapBytes) {
+        long extents = space.getFreeExtents() + space.getSnapshotExtents();
+        long neededBytes = extents * HEAP_BYTES_PER_EXTENT;
+        return neededBytes <= heapBytes / 2 ? Optional.empty() : Optional.of(new Condition(Name.HEAP_LOW,
+                "%d extents of free space and snapshots may take %s of this node's heap of %s; CAIRN_HEAP=%dg leaves room"
+                        .formatted(extents, Bytes.human(neededBytes), Bytes.human(heapBytes), Math.ceilDiv(3 * neededBytes, 1L << 30))));
     }
 
     private static String heldBySnapshots(Space space) {

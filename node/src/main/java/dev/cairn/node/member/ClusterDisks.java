@@ -30,6 +30,7 @@ import dev.cairn.quorum.history.NewHistory;
 import dev.cairn.quorum.journal.DeviceLog;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.journal.JournalException;
+import dev.cairn.quorum.journal.Ropes;
 import dev.cairn.quorum.server.persistence.DiskEvidence;
 import dev.cairn.quorum.server.persistence.RecordedState;
 import dev.cairn.quorum.server.persistence.RecoveryChoice;
@@ -259,7 +260,7 @@ public final class ClusterDisks implements DiskSet {
     }
 
     private void writeReplicas(ServerState state, List<VolumeDevice> devices) throws IOException {
-        var image = state.snapshot().toByteString();
+        var image = Ropes.serialize(state.snapshot());
         for (var device : devices) {
             JournalArea.of(device).begin(device(device), label.fsid(), state.eventNr(), image);
         }

@@ -116,6 +116,10 @@ public record Condition(Name name, String what, String action) {
                 + "then start the node, and run 'cairn scrub start DIR'"),
         /// The state directory's disk is nearly full, or read-only.
         STATE_DISK_FULL(Severity.WARNING, "free space on that disk, or repair it: the node needs it for its journal, its log and its next start"),
+        /// The server has failed three times within ten minutes.
+        SERVER_RESTARTING(Severity.WARNING, "each restart holds up all mounts: remove the named cause; the node's log has details"),
+        /// The server's account of free space and snapshots may take more than half of this slot's heap.
+        HEAP_LOW(Severity.WARNING, "set a larger CAIRN_HEAP and run 'cairn restart DIR', on each machine with a slot"),
         /// Files were written to the mount point while the volume was not mounted.
         FILES_HIDDEN(Severity.WARNING, "they are not in the volume: reach them through a bind mount of the parent directory, "
                 + "and move or delete them; see docs/operations/host.md"),

@@ -28,6 +28,7 @@ import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.SlotsHeard;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.journal.Ropes;
 import dev.cairn.quorum.server.core.ServerCore;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.Total;
@@ -150,7 +151,7 @@ public final class ServerQuestion {
             received.accept(whole.size());
             if (part.getMore()) continue;
             try {
-                return ServerSnapshot.parseFrom(whole);
+                return Ropes.parse(ServerSnapshot.newBuilder(), whole).build();
             } catch (InvalidProtocolBufferException e) {
                 throw new QuorumException("the server's state cannot be read: " + e.getMessage(), e);
             }

@@ -23,14 +23,19 @@ import java.util.List;
 /// After an exception the last record may be there or not, and the writer must not be used again.
 public final class DeviceLog {
     private static final SecureRandom RANDOM = new SecureRandom();
+    /// The two copies lie far apart, so a hard disk gets so many sectors of one before those of the other.
+    private static final int RUN_SECTORS = 1024;
 
     private final BlockDevice device;
     private final long fsid;
     private final List<BlockPair> blocks;
     private final long generation = RANDOM.nextLong();
-    private final MemorySegment buffer = Arena.ofAuto().allocate(MetadataBlock.BYTES, LogSector.BYTES);
+    private MemorySegment buffer = Arena.ofAuto().allocate(MetadataBlock.BYTES, LogSector.BYTES);
     private int nextSector;
     private long durableEventNr;
+    private long recordEventNr;
+    /// Of the last record.
+    private ByteString unwritten = ByteString.EMPTY;
 
     private DeviceLog(BlockDevice device, long fsid, List<BlockPair> blocks, long durableEventNr) {
         this.device = device;
@@ -45,10 +50,17 @@ public final class DeviceLog {
     /// @param durableEventNr where the former generation ends; 0 if there is none
     public static DeviceLog begin(BlockDevice device, long fsid, List<BlockPair> blocks, long durableEventNr, long eventNr,
             ByteString image) throws DeviceException {
+        var log = prepare(device, fsid, blocks, durableEventNr, eventNr, image);
+        log.advance(Long.MAX_VALUE);
+        return log;
+    }
+
+    /// As [#begin], but it leaves the writing to [#advance].
+    static DeviceLog prepare(BlockDevice device, long fsid, List<BlockPair> blocks, long durableEventNr, long eventNr, ByteString image) {
         var table = ByteBuffer.allocate(Integer.BYTES + blocks.size() * BlockPair.BYTES).putInt(blocks.size());
         blocks.forEach(pair -> pair.put(table));
         var log = new DeviceLog(device, fsid, blocks, durableEventNr);
-        log.append(eventNr, ByteString.copyFrom(table.flip()).concat(image));
+        log.beginRecord(eventNr, ByteString.copyFrom(table.flip()).concat(image));
         return log;
     }
 
@@ -62,33 +74,69 @@ public final class DeviceLog {
         return pairs * (LogSector.PER_BLOCK * LogSector.PAYLOAD_BYTES - BlockPair.BYTES);
     }
 
+    BlockPair head() {
+        return blocks.getFirst();
+    }
+
+    public long roomBytes() {
+        return ((long) blocks.size() * LogSector.PER_BLOCK - nextSector - Math.ceilDiv(unwritten.size(), LogSector.PAYLOAD_BYTES))
+                * LogSector.PAYLOAD_BYTES;
+    }
+
     public boolean hasRoomFor(long recordBytes) {
-        return nextSector + Math.max(1, Math.ceilDiv(recordBytes, LogSector.PAYLOAD_BYTES)) <= (long) blocks.size() * LogSector.PER_BLOCK;
+        return Math.max(1, recordBytes) <= roomBytes();
     }
 
     /// Writes both copies of a record and flushes the device once.
     public void append(long eventNr, ByteString record) throws DeviceException {
+        beginRecord(eventNr, record);
+        advance(Long.MAX_VALUE);
+    }
+
+    private void beginRecord(long eventNr, ByteString record) {
         if (!hasRoomFor(record.size())) {
             throw new IllegalArgumentException("a record of %d bytes does not fit in the generation".formatted(record.size()));
         }
+        recordEventNr = eventNr;
+        unwritten = record;
+    }
+
+    /// Writes about so many bytes of the unfinished record, and returns whether the record is whole and durable now.
+    public boolean advance(long bytesMax) throws DeviceException {
+        long sectors = Math.max(1, Math.ceilDiv(Math.min(bytesMax, unwritten.size()), LogSector.PAYLOAD_BYTES));
+        for (; sectors > 0; sectors -= RUN_SECTORS) {
+            writeRun((int) Math.min(sectors, RUN_SECTORS));
+        }
+        if (unwritten.isEmpty()) {
+            device.flush();
+            durableEventNr = recordEventNr;
+        }
+        return unwritten.isEmpty();
+    }
+
+    private void writeRun(int sectors) throws DeviceException {
+        if (buffer.byteSize() < (long) sectors * LogSector.BYTES) {
+            buffer = Arena.ofAuto().allocate((long) sectors * LogSector.BYTES, LogSector.BYTES);
+        }
         long unixMillis = System.currentTimeMillis();
         int done = 0;
-        do {
-            var pair = blocks.get(nextSector / LogSector.PER_BLOCK);
-            long offsetInBlock = (long) (nextSector % LogSector.PER_BLOCK) * LogSector.BYTES;
-            long bytes = 0;
-            do {
-                var payload = record.substring(done, Math.min(record.size(), done + LogSector.PAYLOAD_BYTES));
-                new LogSector(generation, nextSector++, record.size() - done, eventNr, durableEventNr, unixMillis, payload)
-                        .encode(fsid, buffer.asSlice(bytes, LogSector.BYTES).asByteBuffer());
-                done += payload.size();
-                bytes += LogSector.BYTES;
-            } while (done < record.size() && nextSector % LogSector.PER_BLOCK != 0);
-            for (long block : pair.copies()) {
-                device.write(block * MetadataBlock.BYTES + offsetInBlock, buffer.asSlice(0, bytes));
+        for (int i = 0; i < sectors; i++) {
+            var payload = unwritten.substring(done, Math.min(unwritten.size(), done + LogSector.PAYLOAD_BYTES));
+            new LogSector(generation, nextSector + i, unwritten.size() - done, recordEventNr, durableEventNr, unixMillis, payload)
+                    .encode(fsid, buffer.asSlice((long) i * LogSector.BYTES, LogSector.BYTES).asByteBuffer());
+            done += payload.size();
+        }
+        for (int copy = 0; copy < 2; copy++) {
+            for (int i = 0; i < sectors; ) {
+                long block = blocks.get((nextSector + i) / LogSector.PER_BLOCK).copies().get(copy);
+                int inBlock = (nextSector + i) % LogSector.PER_BLOCK;
+                int count = Math.min(sectors - i, LogSector.PER_BLOCK - inBlock);
+                device.write(block * MetadataBlock.BYTES + (long) inBlock * LogSector.BYTES,
+                        buffer.asSlice((long) i * LogSector.BYTES, (long) count * LogSector.BYTES));
+                i += count;
             }
-        } while (done < record.size());
-        device.flush();
-        durableEventNr = eventNr;
+        }
+        nextSector += sectors;
+        unwritten = unwritten.substring(done);
     }
 }

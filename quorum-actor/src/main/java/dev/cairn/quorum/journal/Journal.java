@@ -77,7 +77,7 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     public static void found(Path directory, String persistenceId, PersistedObject snapshot) throws IOException {
         var image = JournalImage.newBuilder();
         image.addStreamsBuilder().setPersistenceId(persistenceId).setHighestSequenceNr(1)
-                .addSnapshotsBuilder().setSequenceNr(1).setBytes(snapshot.toByteString());
+                .addSnapshotsBuilder().setSequenceNr(1).setBytes(Ropes.serialize(snapshot));
         var state = new JournalState();
         state.replaceBy(image.build());
         FileTree.create(directory);
@@ -107,7 +107,7 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
         var snapshot = state.latestSnapshot(persistenceId, all);
         var events = state.events(persistenceId, snapshot.map(JournalSnapshot::getSequenceNr).orElse(0L) + 1, Long.MAX_VALUE);
         try {
-            return new Recorded(snapshot.isEmpty() ? null : PersistedObject.parseFrom(snapshot.get().getBytes()).getBytes(),
+            return new Recorded(snapshot.isEmpty() ? null : Ropes.parse(PersistedObject.newBuilder(), snapshot.get().getBytes()).build().getBytes(),
                     events.stream().map(event -> event.getObject().getBytes()).toList());
         } catch (InvalidProtocolBufferException e) {
             throw new JournalException("the snapshot of " + persistenceId + " cannot be parsed", e);

@@ -62,6 +62,14 @@ public record JournalArea(long firstBlock, long quarterBlocks) {
     /// Begins a generation beside the present one, and then erases the head of that. So damage never brings an outdated state back,
     /// and the next writer finds the free half without reading a whole generation.
     public DeviceLog begin(BlockDevice disk, long fsid, long eventNr, ByteString image) throws DeviceException {
+        var log = prepare(disk, fsid, eventNr, image);
+        log.advance(Long.MAX_VALUE);
+        eraseOtherThan(disk, log);
+        return log;
+    }
+
+    /// The first step of [#begin]. The present generation may go on until [#eraseOtherThan].
+    public DeviceLog prepare(BlockDevice disk, long fsid, long eventNr, ByteString image) throws DeviceException {
         long imagePairs = DeviceLog.pairsFor(image.size());
         if (!hasRoomFor(image.size())) {
             throw new DeviceException("%s: has room for a journal of %d bytes, and the volume needs %d"
@@ -70,9 +78,11 @@ public record JournalArea(long firstBlock, long quarterBlocks) {
         int half = freeHalf(disk, fsid);
         var blocks = LongStream.range(0, Math.min(quarterBlocks, Math.max(PAIRS_MIN, 2 * imagePairs)))
                 .mapToObj(index -> pair(half, index)).toList();
-        var log = DeviceLog.begin(disk, fsid, blocks, 0, eventNr, image);
-        eraseHead(disk, 1 - half);
-        return log;
+        return DeviceLog.prepare(disk, fsid, blocks, 0, eventNr, image);
+    }
+
+    public void eraseOtherThan(BlockDevice disk, DeviceLog log) throws DeviceException {
+        eraseHead(disk, log.head().equals(pair(0, 0)) ? 1 : 0);
     }
 
     /// Takes the replica away, durably. An area without one may hold copies of chunks, and is left alone.
@@ -99,7 +109,7 @@ public record JournalArea(long firstBlock, long quarterBlocks) {
             }
         }
         // A writer was interrupted, so the newer generation may be incomplete, or only in the disk's cache.
-        var scan = scan(disk, fsid);
+        var scan = LogScan.withoutContents(disk, fsid, List.of(pair(0, 0), pair(1, 0)));
         scan.mend();
         return scan.newest().filter(newest -> newest.blocks().getFirst().equals(pair(0, 0))).isPresent() ? 1 : 0;
     }

@@ -104,7 +104,7 @@ public final class JournalPlugin extends AsyncWriteJournal {
     public Future<Void> doAsyncReplayMessages(String persistenceId, long fromSequenceNr, long toSequenceNr, long max,
             Consumer<PersistentRepr> replay) {
         return future(extension.journal().thenApplyAsync(journal -> {
-            journal.state().events(persistenceId, fromSequenceNr, toSequenceNr).stream().limit(max).forEach(event ->
+            journal.state().replay(persistenceId, fromSequenceNr, toSequenceNr).stream().limit(max).forEach(event ->
                     replay.accept(PersistentRepr.apply(persisted.toObject(event.getObject()), event.getSequenceNr(),
                             persistenceId, event.getObject().getEventManifest(), false, null, event.getWriterUuid())
                             .withTimestamp(event.getTimestamp())));

@@ -15,6 +15,7 @@ import dev.cairn.proto.JournalReply.Outcome;
 import dev.cairn.proto.JournalSaveSnapshot;
 import dev.cairn.proto.JournalSnapshot;
 import dev.cairn.proto.JournalStream;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.NavigableMap;
@@ -32,6 +33,9 @@ import java.util.function.Predicate;
 ///
 /// Applied by the journal's thread, read by the plugins' threads: every method takes the monitor.
 final class JournalState {
+    /// A follower applies an entry a little after the leader has answered it.
+    private static final int EXPECTED_PARTS_MAX = 8;
+
     private static final class Stream {
         long epoch;
         long claimId;
@@ -43,6 +47,8 @@ final class JournalState {
 
     private final TreeMap<String, Stream> streams = new TreeMap<>();
     private final JournalPartialSnapshot.Builder carryingOver = JournalPartialSnapshot.newBuilder();
+    private final ArrayDeque<ByteString> expected = new ArrayDeque<>();
+    private long eventBytes;
     private long carriedOverId;
     private SlotTable slots = new SlotTable(0, List.of());
 
@@ -56,6 +62,7 @@ final class JournalState {
             case APPEND -> append(stream, entry.getAppend());
             case DELETE_EVENTS -> {
                 stream.events.headMap(entry.getDeleteEvents().getToSequenceNr(), true).clear();
+                countEvents();
                 yield Outcome.DONE;
             }
             case SAVE_SNAPSHOT -> save(stream, entry.getSaveSnapshot());
@@ -83,7 +90,7 @@ final class JournalState {
         return Outcome.DONE;
     }
 
-    private static Outcome append(Stream stream, JournalAppend append) {
+    private Outcome append(Stream stream, JournalAppend append) {
         if (append.getEpoch() != stream.epoch) return Outcome.STALE_EPOCH;
         var events = append.getEventsList();
         for (int i = 1; i < events.size(); i++)
@@ -97,12 +104,15 @@ final class JournalState {
                 if (!event.equals(stream.events.get(event.getSequenceNr()))) return Outcome.CONFLICT;
             return Outcome.DONE;
         }
-        for (var event : events) stream.events.put(event.getSequenceNr(), event);
+        for (var event : events) {
+            stream.events.put(event.getSequenceNr(), event);
+            eventBytes += event.getSerializedSize();
+        }
         stream.highest = events.getLast().getSequenceNr();
         return Outcome.DONE;
     }
 
-    private static Outcome save(Stream stream, JournalSaveSnapshot save) {
+    private Outcome save(Stream stream, JournalSaveSnapshot save) {
         var latest = stream.snapshots.lastEntry();
         if (latest != null && (latest.getKey() > save.getSequenceNr() || latest.getKey() == save.getSequenceNr()
                 && latest.getValue().getTimestamp() == save.getTimestamp())) return Outcome.DONE;
@@ -112,19 +122,21 @@ final class JournalState {
         stream.partial.clear();
         stream.snapshots.headMap(save.getSequenceNr(), true).clear();
         stream.events.headMap(save.getSequenceNr(), true).clear();
+        countEvents();
+        expected.clear();
         stream.snapshots.put(save.getSequenceNr(), JournalSnapshot.newBuilder().setSequenceNr(save.getSequenceNr())
                 .setTimestamp(save.getTimestamp()).setBytes(bytes).build());
         return Outcome.DONE;
     }
 
     /// Whether the part follows those that are there, or is one of them.
-    private static boolean add(JournalPartialSnapshot.Builder partial, JournalSaveSnapshot save) {
+    private boolean add(JournalPartialSnapshot.Builder partial, JournalSaveSnapshot save) {
         boolean same = partial.getSequenceNr() == save.getSequenceNr() && partial.getTimestamp() == save.getTimestamp();
         if (same && save.getPart() < partial.getReceivedCount()) return true;
         if (save.getPart() == 0) partial.clear().setSequenceNr(save.getSequenceNr()).setTimestamp(save.getTimestamp())
                 .setParts(save.getParts());
         else if (!same || save.getPart() != partial.getReceivedCount()) return false;
-        partial.addReceived(save.getBytes());
+        partial.addReceived(expected.stream().filter(save.getBytes()::equals).findFirst().orElseGet(() -> Ropes.inPieces(save.getBytes())));
         return true;
     }
 
@@ -137,7 +149,7 @@ final class JournalState {
         if (carryingOver.getReceivedCount() < part.getParts()) return Outcome.DONE;
         long claimed = streams.values().stream().mapToLong(stream -> stream.epoch).max().orElse(0);
         try {
-            replaceBy(JournalImage.parseFrom(ByteString.copyFrom(carryingOver.getReceivedList())));
+            replaceBy(Ropes.parse(JournalImage.newBuilder(), ByteString.copyFrom(carryingOver.getReceivedList())).build());
         } catch (InvalidProtocolBufferException e) {
             throw new JournalException("the journal that was carried over cannot be parsed", e);
         }
@@ -190,6 +202,39 @@ final class JournalState {
         return new ArrayList<>(stream.events.subMap(from, true, to, true).values());
     }
 
+    /// As [#events], for a writer that recovers. Its predecessor may have completed a snapshot since the writer has loaded one.
+    synchronized List<JournalEvent> replay(String persistenceId, long from, long to) {
+        var stream = streams.get(persistenceId);
+        if (stream != null && from <= to && stream.snapshots.ceilingKey(from) != null)
+            throw new JournalException.Superseded("a snapshot has replaced event %d during the recovery".formatted(from));
+        return events(persistenceId, from, to);
+    }
+
+    /// This process is about to submit this part of a snapshot. The state keeps these bytes instead of their copy from the log,
+    /// because they share their memory with the server's sets of extents.
+    synchronized void expect(ByteString part) {
+        expected.addFirst(part);
+        if (expected.size() > EXPECTED_PARTS_MAX) expected.removeLast();
+    }
+
+    private void countEvents() {
+        eventBytes = streams.values().stream().flatMap(stream -> stream.events.values().stream()).mapToLong(JournalEvent::getSerializedSize).sum();
+    }
+
+    /// About the size of the [#image].
+    synchronized long bytes() {
+        long bytes = eventBytes + bytesWhenWhole(carryingOver);
+        for (var stream : streams.values()) {
+            bytes += bytesWhenWhole(stream.partial);
+            for (var snapshot : stream.snapshots.values()) bytes += snapshot.getBytes().size();
+        }
+        return bytes;
+    }
+
+    private static long bytesWhenWhole(JournalPartialSnapshot.Builder partial) {
+        return partial.getReceivedCount() == 0 ? 0 : (long) partial.getParts() * partial.getReceived(0).size();
+    }
+
     synchronized Optional<JournalSnapshot> latestSnapshot(String persistenceId, JournalDeleteSnapshots among) {
         var stream = streams.get(persistenceId);
         if (stream == null) return Optional.empty();
@@ -225,5 +270,6 @@ final class JournalState {
             stream.partial.mergeFrom(one.getPartial());
             streams.put(one.getPersistenceId(), stream);
         }
+        countEvents();
     }
 }

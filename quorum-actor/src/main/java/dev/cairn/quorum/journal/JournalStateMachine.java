@@ -1,14 +1,21 @@
 package dev.cairn.quorum.journal;
 
 import com.google.protobuf.MessageLite;
+import dev.cairn.block.AtomicFile;
+import dev.cairn.block.Threads;
+import dev.cairn.proto.JournalImage;
 import dev.cairn.proto.JournalReply;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.util.List;
 import java.util.Objects;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
+import org.apache.ratis.io.MD5Hash;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.Message;
@@ -32,13 +39,21 @@ import org.apache.ratis.util.MD5FileUtil;
 
 /// Connects a [JournalState] to Ratis: entries in, images out. One for each start of the Raft peer.
 final class JournalStateMachine extends BaseStateMachine {
+    /// An image replaces the log when that outweighs both the image and this.
+    private static final long LOG_BYTES_MIN = 8 << 20;
+    /// Each entry is flushed, which writes at least a sector. A start applies 2000 entries in about a tenth of a second.
+    private static final long ENTRY_OVERHEAD_BYTES = 4096;
+
+    /// An image that is durable under a temporary name.
+    private record Prepared(Path temporary, SnapshotFile file, MD5Hash digest) {}
+
     private final JournalState state;
     private final SlotPeer peer;
     private final Storage storage = new Storage();
     /// What the image that it began with includes last. The log may have other entries up to there, which nobody will read.
     private TermIndex loaded;
     private long logBytes;
-    private long logEntries;
+    private final AtomicReference<Prepared> prepared = new AtomicReference<>();
 
     JournalStateMachine(JournalState state, SlotPeer peer) {
         this.state = state;
@@ -97,9 +112,30 @@ final class JournalStateMachine extends BaseStateMachine {
             if (parsed.hasClaim()) peer.claimed();
         }
         updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
-        logBytes += data.size();
-        peer.logGrown(++logEntries, logBytes);
+        logBytes += data.size() + ENTRY_OVERHEAD_BYTES;
+        if (logBytes >= LOG_BYTES_MIN && logBytes >= state.bytes() && peer.beginImage()) {
+            if (state.bytes() <= 2 * LOG_BYTES_MIN) peer.image();
+            else prepareImage(SnapshotFile.in(storage.directory, entry.getTerm(), entry.getIndex()), state.image());
+        }
         return CompletableFuture.completedFuture(message(reply));
+    }
+
+    /// Commits wait for the thread that applies, so another one writes a large image. The next start empties `tmp`.
+    private void prepareImage(SnapshotFile file, JournalImage image) {
+        logBytes = 0;
+        Threads.start("journal-image", () -> {
+            var temporary = storage.directory.resolveSibling("tmp").resolve("image-" + UUID.randomUUID());
+            try {
+                if (!Files.isDirectory(temporary.getParent())) Files.createDirectory(temporary.getParent());
+                AtomicFile.replace(temporary, Path.of(temporary + ".new"), path -> SnapshotFile.write(path, image));
+                var unused = prepared.getAndSet(new Prepared(temporary, file, MD5FileUtil.computeMd5ForFile(temporary.toFile())));
+                if (unused != null) Files.deleteIfExists(unused.temporary);
+                peer.image();
+            } catch (IOException e) {
+                peer.imageFailed(e);
+                peer.imageLater();
+            }
+        });
     }
 
     // Each entry of the log belongs to those before it. So a state of which this has always been true has what the others have, and a claim
@@ -127,7 +163,15 @@ final class JournalStateMachine extends BaseStateMachine {
         if (applied == null || applied.getIndex() < 0 || peer.hasFailed()) return -1;
         var latest = storage.latest();
         if (latest != null && latest.index() == applied.getIndex()) return applied.getIndex();
+        var ready = prepared.getAndSet(null);
         try {
+            // The leader may have sent a later one meanwhile.
+            if (ready != null && (latest == null || latest.index() < ready.file.index())) {
+                storage.install(ready);
+                peer.imageWritten();
+                return ready.file.index();
+            }
+            if (ready != null) Files.deleteIfExists(ready.temporary);
             SnapshotFile.write(storage.directory, applied.getTerm(), applied.getIndex(), state.image());
         } catch (IOException e) {
             peer.imageFailed(e);
@@ -135,7 +179,7 @@ final class JournalStateMachine extends BaseStateMachine {
         } finally {
             storage.changed();
         }
-        logBytes = logEntries = 0;
+        logBytes = 0;
         peer.imageWritten();
         return applied.getIndex();
     }
@@ -188,6 +232,13 @@ final class JournalStateMachine extends BaseStateMachine {
         synchronized void replacing(boolean now) {
             replacing = now;
             changed();
+        }
+
+        synchronized void install(Prepared image) throws IOException {
+            Files.move(image.temporary, image.file.path(), StandardCopyOption.ATOMIC_MOVE);
+            FileTree.sync(directory);
+            digested = image.file;
+            info = new SingleFileSnapshotInfo(new FileInfo(digested.path(), image.digest), digested.term(), digested.index());
         }
 
         synchronized void changed() {

@@ -40,6 +40,7 @@ public final class LogScan {
     private final long fsid;
     private final MemorySegment buffer = Arena.ofAuto().allocate(MetadataBlock.BYTES, LogSector.BYTES);
     private final List<Generation> generations = new ArrayList<>();
+    private boolean keepsContents = true;
     private long durableEventNr;
 
     private LogScan(BlockDevice device, long fsid) {
@@ -64,13 +65,24 @@ public final class LogScan {
     static LogScan from(BlockDevice device, long fsid, Collection<BlockPair> heads, long mark) {
         var scan = new LogScan(device, fsid);
         scan.durableEventNr = mark;
+        return scan.followAll(heads);
+    }
+
+    /// Its generations lack their images and records, for which a running server has no heap.
+    static LogScan withoutContents(BlockDevice device, long fsid, Collection<BlockPair> heads) {
+        var scan = new LogScan(device, fsid);
+        scan.keepsContents = false;
+        return scan.followAll(heads);
+    }
+
+    private LogScan followAll(Collection<BlockPair> heads) {
         for (var head : heads) {
             // A block that has kept its former contents shows another generation than its twin.
             var seen = new LinkedHashSet<Long>();
-            head.copies().forEach(block -> scan.read(block).forEach(sector -> sector.map(LogSector::generation).ifPresent(seen::add)));
-            seen.forEach(generation -> scan.follow(head, generation));
+            head.copies().forEach(block -> read(block).forEach(sector -> sector.map(LogSector::generation).ifPresent(seen::add)));
+            seen.forEach(generation -> follow(head, generation));
         }
-        return scan;
+        return this;
     }
 
     /// For a volume whose devices say nothing of the journal.
@@ -147,13 +159,14 @@ public final class LogScan {
     }
 
     /// Puts the sectors of one generation together.
-    private static final class Reading {
+    private final class Reading {
         final List<BlockPair> blocks = new ArrayList<>();
         long durableEventNr;
         private final List<ByteString> records = new ArrayList<>();
         private final List<BadCopy> badCopies = new ArrayList<>();
         private ByteString partial = ByteString.EMPTY;
         private LogSector last;
+        private boolean hasTable;
         private boolean ended;
 
         Reading(BlockPair head) {
@@ -173,7 +186,9 @@ public final class LogScan {
             if (first.isEmpty() || second.isEmpty()) {
                 badCopies.add(new BadCopy(first.isEmpty() ? pair.first() : pair.second(), sector));
             }
-            partial = partial.concat(sector.payload());
+            if (keepsContents || (records.isEmpty() && !hasTable)) {
+                partial = partial.concat(sector.payload());
+            }
             if (sector.endsRecord()) {
                 records.add(partial);
                 partial = ByteString.EMPTY;
@@ -188,6 +203,7 @@ public final class LogScan {
             while (blocks.size() < count && tableBytes() + BlockPair.BYTES <= start.size()) {
                 blocks.add(BlockPair.get(start.substring(tableBytes(), tableBytes() + BlockPair.BYTES).asReadOnlyByteBuffer()));
             }
+            hasTable = count > 0 && blocks.size() >= count;
         }
 
         private int tableBytes() {

@@ -1,7 +1,9 @@
 package dev.cairn.quorum.journal;
 
+import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.UnsafeByteOperations;
 import dev.cairn.proto.PersistedObject;
+import dev.cairn.proto.ServerSnapshot;
 import org.apache.pekko.actor.ActorSystem;
 import org.apache.pekko.serialization.Serialization;
 import org.apache.pekko.serialization.SerializationExtension;
@@ -19,7 +21,15 @@ final class Persisted {
         var serializer = serialization.findSerializerFor(object);
         return PersistedObject.newBuilder().setSerializerId(serializer.identifier())
                 .setManifest(Serializers.manifestFor(serializer, object)).setEventManifest(eventManifest)
-                .setBytes(UnsafeByteOperations.unsafeWrap(serializer.toBinary(object))).build();
+                .setBytes(object instanceof ServerSnapshot large ? Ropes.serialize(large)
+                        : UnsafeByteOperations.unsafeWrap(serializer.toBinary(object))).build();
+    }
+
+    /// As [#toObject], but the server's state does not pass through the array that a serializer wants.
+    Object toSnapshot(PersistedObject object) throws InvalidProtocolBufferException {
+        var ofServer = toBytes(ServerSnapshot.getDefaultInstance(), "");
+        return object.getSerializerId() == ofServer.getSerializerId() && object.getManifest().equals(ofServer.getManifest())
+                ? Ropes.parse(ServerSnapshot.newBuilder(), object.getBytes()).build() : toObject(object);
     }
 
     Object toObject(PersistedObject object) {

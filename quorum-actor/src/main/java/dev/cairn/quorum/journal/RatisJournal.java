@@ -1,7 +1,7 @@
 package dev.cairn.quorum.journal;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
-import com.google.protobuf.UnsafeByteOperations;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.Threads;
@@ -14,6 +14,9 @@ import dev.cairn.proto.JournalSaveSnapshot;
 import io.netty.util.NetUtil;
 import java.io.IOException;
 import java.net.Socket;
+import java.nio.ByteBuffer;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.HashMap;
@@ -21,7 +24,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
@@ -202,8 +204,8 @@ final class RatisJournal extends Journal {
     // The group is this slot alone until it is done. The files stay until the group has everything, and the group
     // knows what it has been given: a crash at any moment repeats a part of this, and that changes nothing.
     private void carryOver(JournalImage before) {
-        var bytes = before.toByteArray();
-        carryOver(bytes, UUID.nameUUIDFromBytes(bytes).getMostSignificantBits(), 0).whenComplete((outcome, _) -> {
+        var bytes = Ropes.serialize(before);
+        carryOver(bytes, idOf(bytes), 0).whenComplete((outcome, _) -> {
             if (closed) return;
             if (outcome == Outcome.DONE) {
                 LOG.info("the journal that slot {} kept alone is the journal of all slots now", settings.self());
@@ -221,10 +223,21 @@ final class RatisJournal extends Journal {
         });
     }
 
-    private CompletableFuture<Outcome> carryOver(byte[] image, long id, int part) {
-        int parts = Math.max(1, Math.ceilDiv(image.length, PART_BYTES)), from = part * PART_BYTES;
+    /// The upper half of the image's name-based UUID. A carry-over may go on under a later version, so the formula stays.
+    static long idOf(ByteString image) {
+        try {
+            var md5 = MessageDigest.getInstance("MD5");
+            image.asReadOnlyByteBufferList().forEach(md5::update);
+            return ByteBuffer.wrap(md5.digest()).getLong() & ~0xf000L | 0x3000;
+        } catch (NoSuchAlgorithmException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    private CompletableFuture<Outcome> carryOver(ByteString image, long id, int part) {
+        int parts = Math.max(1, Math.ceilDiv(image.size(), PART_BYTES)), from = part * PART_BYTES;
         return send(JournalEntry.newBuilder().setCarryOver(JournalSaveSnapshot.newBuilder().setTimestamp(id).setPart(part).setParts(parts)
-                .setBytes(UnsafeByteOperations.unsafeWrap(image, from, Math.min(PART_BYTES, image.length - from)))).build())
+                .setBytes(image.substring(from, from + Math.min(PART_BYTES, image.size() - from)))).build())
                 .thenCompose(reply -> {
                     var outcome = parse(reply).getOutcome();
                     return outcome == Outcome.DONE && part + 1 < parts ? carryOver(image, id, part + 1)

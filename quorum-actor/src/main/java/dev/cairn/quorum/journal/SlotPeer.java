@@ -42,11 +42,6 @@ import org.slf4j.LoggerFactory;
 /// It ends for good when its log cannot be written; [PeerKeeper] then starts another.
 final class SlotPeer {
     private static final Logger LOG = LoggerFactory.getLogger(SlotPeer.class);
-    /// So much log may be applied before the state's image replaces it.
-    private static final long LOG_BYTES_MAX = 8 << 20;
-    /// So many applied entries make an image due, too: what is not in one is applied again at the next start, 2000 in about a
-    /// tenth of a second.
-    private static final long LOG_ENTRIES_MAX = 2_000;
     private static final Duration IMAGE_RETRY = Duration.ofSeconds(10), CONNECT_AGAIN = Duration.ofMillis(1_500);
     /// At which look in a row the connection to a silent peer is closed, and how many looks later it is closed again.
     private static final int CLOSED_AT = 2, CLOSED_EVERY = 10;
@@ -369,12 +364,13 @@ final class SlotPeer {
         imageTrouble = null;
     }
 
-    /// Asks Ratis for an image, one at a time. Ratis' own trigger would try again at every entry while the disk is full.
-    void logGrown(long entries, long bytes) {
-        if ((entries >= LOG_ENTRIES_MAX || bytes >= LOG_BYTES_MAX) && imaging.compareAndSet(false, true)) image();
+    /// Whether no image is under way; the caller then has to ask for one. Ratis' own trigger would try again at every entry while
+    /// the disk is full.
+    boolean beginImage() {
+        return imaging.compareAndSet(false, true);
     }
 
-    private void image() {
+    void image() {
         server.snapshotManagementAsync(SnapshotManagementRequest.newCreate(imageClient, self, groupId,
                 imageCalls.incrementAndGet(), IMAGE_RETRY.toMillis()))
                 .whenComplete((reply, e) -> {
@@ -385,7 +381,7 @@ final class SlotPeer {
 
     // By the clock and not when the log grows: a volume that nobody changes gets well, too. Ratis is asked only when
     // there is room, because it logs every failure at length.
-    private void imageLater() {
+    void imageLater() {
         later(IMAGE_RETRY, () -> {
             if (closing) return;
             try {

@@ -1,15 +1,24 @@
 package dev.cairn.quorum.journal;
 
+import com.google.protobuf.ByteString;
+import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.block.AtomicFile;
 import dev.cairn.block.Crc;
 import dev.cairn.proto.JournalImage;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.Comparator;
 import java.util.List;
 import java.util.regex.Pattern;
+import java.util.zip.CRC32C;
+import java.util.zip.CheckedInputStream;
+import java.util.zip.CheckedOutputStream;
 
 /// The image of a [JournalState] in a file, named after the last log entry it includes. Big-endian:
 ///
@@ -35,16 +44,38 @@ record SnapshotFile(Path path, long term, long index) {
 
     /// At every moment either the old image or the new one is there.
     static void write(Path directory, long term, long index, JournalImage image) throws IOException {
-        var bytes = image.toByteArray();
-        var header = ByteBuffer.allocate(IMAGE_AT).putInt(MAGIC).putInt(VERSION).putLong(bytes.length)
-                .putInt(Crc.of(bytes, 0, bytes.length));
-        header.putInt(Crc.of(header.array(), 0, HEADER_CHECKSUM_AT));
-        FileTree.replace(directory.resolve("snapshot." + term + "_" + index), "writing." + term + "_" + index, header.array(), bytes);
+        AtomicFile.replace(in(directory, term, index).path, directory.resolve("writing." + term + "_" + index), temporary -> write(temporary, image));
+        FileTree.sync(directory);
+    }
+
+    static SnapshotFile in(Path directory, long term, long index) {
+        return new SnapshotFile(directory.resolve("snapshot." + term + "_" + index), term, index);
+    }
+
+    /// Streams the image into a file that has a temporary name, and fsyncs it.
+    static void write(Path temporary, JournalImage image) throws IOException {
+        try (var file = FileChannel.open(temporary, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING, StandardOpenOption.WRITE)) {
+            var checked = new CheckedOutputStream(Channels.newOutputStream(file.position(IMAGE_AT)), new CRC32C());
+            var out = CodedOutputStream.newInstance(checked, Ropes.PIECE_BYTES);
+            image.writeTo(out);
+            out.flush();
+            var header = ByteBuffer.allocate(IMAGE_AT).putInt(MAGIC).putInt(VERSION).putLong(file.position() - IMAGE_AT)
+                    .putInt((int) checked.getChecksum().getValue());
+            header.putInt(Crc.of(header.array(), 0, HEADER_CHECKSUM_AT)).flip();
+            while (header.hasRemaining()) file.write(header, header.position());
+            file.force(true);
+        }
     }
 
     /// @throws JournalException naming the file, when it is damaged
     JournalImage read() throws IOException {
-        var bytes = Files.readAllBytes(path);
+        byte[] bytes;
+        ByteString image;
+        var checksum = new CRC32C();
+        try (var in = Files.newInputStream(path)) {
+            bytes = in.readNBytes(IMAGE_AT);
+            image = ByteString.readFrom(new CheckedInputStream(in, checksum), Ropes.PIECE_BYTES);
+        }
         if (bytes.length < IMAGE_AT) throw damaged("it has " + bytes.length + " bytes, fewer than its header");
         var header = ByteBuffer.wrap(bytes);
         if (header.getInt(0) != MAGIC) throw damaged("it does not begin as an image does");
@@ -53,12 +84,12 @@ record SnapshotFile(Path path, long term, long index) {
         if (header.getInt(4) != VERSION)
             throw new JournalException("journal image %s has format %d, this version knows %d: use a newer Cairn"
                     .formatted(path, header.getInt(4), VERSION));
-        if (header.getLong(8) != bytes.length - IMAGE_AT)
-            throw damaged("it holds %d bytes, its header says %d".formatted(bytes.length - IMAGE_AT, header.getLong(8)));
-        if (header.getInt(16) != Crc.of(bytes, IMAGE_AT, bytes.length - IMAGE_AT))
+        if (header.getLong(8) != image.size())
+            throw damaged("it holds %d bytes, its header says %d".formatted(image.size(), header.getLong(8)));
+        if (header.getInt(16) != (int) checksum.getValue())
             throw damaged("its content has a wrong checksum");
         try {
-            return JournalImage.parser().parseFrom(bytes, IMAGE_AT, bytes.length - IMAGE_AT);
+            return Ropes.parse(JournalImage.newBuilder(), image).build();
         } catch (InvalidProtocolBufferException e) {
             throw damaged("its content cannot be parsed: " + e.getMessage());
         }

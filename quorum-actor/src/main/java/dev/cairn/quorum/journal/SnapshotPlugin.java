@@ -1,7 +1,8 @@
 package dev.cairn.quorum.journal;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
-import com.google.protobuf.UnsafeByteOperations;
+import dev.cairn.block.Threads;
 import dev.cairn.proto.JournalDeleteSnapshots;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.JournalReply;
@@ -22,6 +23,12 @@ import scala.jdk.javaapi.FutureConverters;
 /// events it covers and older snapshots.
 public final class SnapshotPlugin extends SnapshotStore {
     private static final int PART_BYTES = 1 << 20;
+    /// The journal's copy, the server's own, and room to work.
+    private static final int HEAP_PER_STORED_BYTE = 3;
+
+    /// A snapshot for which its actor does not wait. Pekko holds back every command until the plugin has answered, so the plugin
+    /// answers at once, and completes `saved` later.
+    public record InBackground(Object snapshot, CompletableFuture<Void> saved) {}
 
     private final JournalExtension extension = JournalExtension.of(context().system());
     private final Persisted persisted = new Persisted(context().system());
@@ -43,12 +50,17 @@ public final class SnapshotPlugin extends SnapshotStore {
         return future(extension.journal().thenCompose(journal -> journal.caughtUp(persistenceId).thenApply(_ ->
                 journal.state().latestSnapshot(persistenceId, among(criteria)).map(snapshot ->
                         SelectedSnapshot.create(new SnapshotMetadata(persistenceId, snapshot.getSequenceNr(),
-                                snapshot.getTimestamp()), persisted.toObject(parse(snapshot)))))));
+                                snapshot.getTimestamp()), parse(snapshot))))));
     }
 
-    private static PersistedObject parse(JournalSnapshot snapshot) {
+    private Object parse(JournalSnapshot snapshot) {
+        long neededBytes = (long) HEAP_PER_STORED_BYTE * snapshot.getBytes().size();
+        // A node whose heap runs out ends with its mount, and says nothing of the cause.
+        if (neededBytes > Runtime.getRuntime().maxMemory())
+            throw new JournalException("the server's state of %d MiB does not fit into this node's heap; start the node with CAIRN_HEAP=%dg"
+                    .formatted(snapshot.getBytes().size() >> 20, Math.ceilDiv(3 * neededBytes, 1L << 30)));
         try {
-            return PersistedObject.parseFrom(snapshot.getBytes());
+            return persisted.toSnapshot(Ropes.parse(PersistedObject.newBuilder(), snapshot.getBytes()).build());
         } catch (InvalidProtocolBufferException e) {
             throw new JournalException("snapshot " + snapshot.getSequenceNr() + " cannot be parsed", e);
         }
@@ -56,24 +68,36 @@ public final class SnapshotPlugin extends SnapshotStore {
 
     @Override
     public Future<Void> doSaveAsync(SnapshotMetadata metadata, Object snapshot) {
-        var bytes = persisted.toBytes(snapshot, "").toByteArray();
-        int parts = Math.max(1, Math.ceilDiv(bytes.length, PART_BYTES));
-        return future(extension.journal().thenCompose(journal -> savePart(journal, metadata, bytes, 0, parts)));
+        if (!(snapshot instanceof InBackground background)) return future(extension.journal().thenCompose(journal -> save(journal, metadata, snapshot)));
+        extension.journal().thenComposeAsync(journal -> save(journal, metadata, background.snapshot), Threads.each("journal-snapshot"))
+                .whenComplete((_, failure) -> {
+                    if (failure == null) background.saved.complete(null);
+                    else background.saved.completeExceptionally(RatisJournal.cause(failure));
+                });
+        return future(CompletableFuture.completedFuture(null));
     }
 
-    private static CompletionStage<Void> savePart(Journal journal, SnapshotMetadata metadata, byte[] bytes, int part,
+    private CompletionStage<Void> save(Journal journal, SnapshotMetadata metadata, Object snapshot) {
+        long epoch = journal.state().epoch(metadata.persistenceId());
+        var bytes = Ropes.serialize(persisted.toBytes(snapshot, ""));
+        return savePart(journal, metadata, epoch, bytes, 0, Math.max(1, Math.ceilDiv(bytes.size(), PART_BYTES)));
+    }
+
+    private static CompletionStage<Void> savePart(Journal journal, SnapshotMetadata metadata, long epoch, ByteString bytes, int part,
             int parts) {
+        if (journal.state().epoch(metadata.persistenceId()) != epoch)
+            return CompletableFuture.failedFuture(new JournalException.Superseded("a later writer has claimed the journal"));
         int from = part * PART_BYTES;
         var save = JournalSaveSnapshot.newBuilder().setSequenceNr(metadata.sequenceNr()).setTimestamp(metadata.timestamp())
-                .setPart(part).setParts(parts).setBytes(UnsafeByteOperations.unsafeWrap(bytes, from,
-                        Math.min(PART_BYTES, bytes.length - from)));
+                .setPart(part).setParts(parts).setBytes(bytes.substring(from, from + Math.min(PART_BYTES, bytes.size() - from)));
+        journal.state().expect(save.getBytes());
         return journal.submit(JournalEntry.newBuilder().setPersistenceId(metadata.persistenceId()).setSaveSnapshot(save)
                 .build()).thenCompose(reply -> {
             if (reply.getOutcome() != JournalReply.Outcome.DONE) return CompletableFuture.failedFuture(
                     new JournalException("snapshot %d of %s: part %d of %d was refused (%s)".formatted(metadata.sequenceNr(),
                             metadata.persistenceId(), part, parts, reply.getOutcome())));
             return part + 1 == parts ? CompletableFuture.completedFuture(null)
-                    : savePart(journal, metadata, bytes, part + 1, parts);
+                    : savePart(journal, metadata, epoch, bytes, part + 1, parts);
         });
     }
 

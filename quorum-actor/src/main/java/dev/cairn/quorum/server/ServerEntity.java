@@ -94,6 +94,7 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
     private final Consumer<ServerStatus> listener;
     private final TimerScheduler<Command> timers;
     private final ActorRef<FromMount> ingress;
+    private final FailedTerms failedTerms = new FailedTerms();
     private final ArrayDeque<FromMount> waiting = new ArrayDeque<>();
     private ActorRef<ServerTerm.Command> term;
     /// Of the running term; null between terms. The ingress reads it on other threads.
@@ -220,6 +221,7 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         var reason = reason(cause);
         var why = reason == null ? "the server's term ended" : reason instanceof JournalException ? reason.getMessage() : reason.toString();
         boolean superseded = reason instanceof JournalException.Superseded;
+        if (!superseded && status.phase() == Phase.SERVING) failedTerms.add(why, System.nanoTime());
         if (superseded) LOG.warn("the server has moved to another slot: {}", why);
         // Said once and not at every attempt: a full disk may stay full for a day.
         else if (!status.problem().equals(Optional.of(why)))
@@ -293,6 +295,6 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
 
     private void publish(ServerStatus newest) {
         status = newest;
-        listener.accept(newest);
+        listener.accept(newest.withRestarts(newest.phase() == Phase.STOPPED ? "" : failedTerms.trouble(System.nanoTime())));
     }
 }

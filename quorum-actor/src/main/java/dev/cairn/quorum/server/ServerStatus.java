@@ -2,6 +2,7 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.server.core.ArchiveStatus;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
@@ -18,9 +19,12 @@ import java.util.Optional;
 /// @param exceeded    soft limits, in words
 /// @param archive     files that are elsewhere, and their agents
 /// @param scheduleTrouble why a scheduled snapshot cannot be made; empty when all are
+/// @param longestStep of the last minute or two, without the waits for the journal
+/// @param restarts    why the server keeps restarting; empty when it does not
 public record ServerStatus(Phase phase, Optional<String> problem, Instant since, long term, int slot, int mounts,
         SpaceReport space, boolean metadataLow, boolean dataLow, boolean dataComes, List<Integer> runsByLevel, long mergeDebt,
-        int mergeJobs, long requests, long batches, List<String> exceeded, ArchiveStatus archive, String scheduleTrouble) {
+        int mergeJobs, long requests, long batches, List<String> exceeded, ArchiveStatus archive, String scheduleTrouble,
+        Duration longestStep, String restarts) {
     public enum Phase {
         /// Recovering from the journal, or waiting before it is tried again.
         STARTING,
@@ -32,11 +36,16 @@ public record ServerStatus(Phase phase, Optional<String> problem, Instant since,
 
     public static ServerStatus of(Phase phase, Optional<String> problem, int slot) {
         return new ServerStatus(phase, problem, Instant.now(), 0, slot, 0, SpaceReport.getDefaultInstance(), false, false, false,
-                List.of(), 0, 0, 0, 0, List.of(), ArchiveStatus.NONE, "");
+                List.of(), 0, 0, 0, 0, List.of(), ArchiveStatus.NONE, "", Duration.ZERO, "");
     }
 
     public ServerStatus withProblem(Optional<String> other) {
         return other.isEmpty() ? this : new ServerStatus(phase, other, since, term, slot, mounts, space, metadataLow, dataLow, dataComes,
-                runsByLevel, mergeDebt, mergeJobs, requests, batches, exceeded, archive, scheduleTrouble);
+                runsByLevel, mergeDebt, mergeJobs, requests, batches, exceeded, archive, scheduleTrouble, longestStep, restarts);
+    }
+
+    ServerStatus withRestarts(String why) {
+        return new ServerStatus(phase, problem, since, term, slot, mounts, space, metadataLow, dataLow, dataComes,
+                runsByLevel, mergeDebt, mergeJobs, requests, batches, exceeded, archive, scheduleTrouble, longestStep, why);
     }
 }

@@ -6,6 +6,7 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.quorum.MessageParts;
 import dev.cairn.quorum.journal.JournalException;
+import dev.cairn.quorum.journal.SnapshotPlugin;
 import dev.cairn.quorum.server.ServerStatus.Phase;
 import dev.cairn.quorum.server.core.ServerCore;
 import dev.cairn.quorum.server.decision.Decision;
@@ -25,6 +26,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Consumer;
 import org.apache.pekko.actor.NoSerializationVerificationNeeded;
@@ -58,10 +60,11 @@ import org.slf4j.LoggerFactory;
 final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEvent, ServerState> {
     private static final Logger LOG = LoggerFactory.getLogger(ServerTerm.class);
     /// A snapshot is taken when the events since the last one outweigh it, so that writing snapshots costs at most as much
-    /// as writing events; and not before there is so much of them, because commits wait for it, some ten milliseconds each time.
-    /// Replaying as much takes less than starting a JVM.
+    /// as writing events; and not before there is so much of them. Replaying as much takes less than starting a JVM.
     private static final long SNAPSHOT_AFTER_BYTES_MIN = 4 << 20;
     private static final int EVENT_OVERHEAD_BYTES = 100;
+    /// What else an event takes in each slot's heap. Its part of a flushed sector is more than that.
+    private static final int EVENT_HEAP_BYTES = 300;
 
     sealed interface Command extends NoSerializationVerificationNeeded {}
 
@@ -90,7 +93,10 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     private ServerCore core;
     private long bytesSinceSnapshot;
     private long snapshotBytes;
-    private Optional<String> snapshotTrouble = Optional.empty();
+    private long eventsSinceSnapshot;
+    private CompletableFuture<Void> snapshotSaved = CompletableFuture.completedFuture(null);
+    private volatile Optional<String> snapshotTrouble = Optional.empty();
+    private final LongestStep longestStep = new LongestStep();
     private long requests;
     private long batches;
 
@@ -135,13 +141,15 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
             if (adopted != null) return adopted;
             state.apply(event);
             bytesSinceSnapshot += event.getSerializedSize() + EVENT_OVERHEAD_BYTES;
+            eventsSinceSnapshot++;
             return state;
         };
     }
 
     @Override
     public boolean shouldSnapshot(ServerState state, ServerEvent event, long sequenceNr) {
-        return appending.reachesSlots() && (adopted != null || bytesSinceSnapshot > Math.max(SNAPSHOT_AFTER_BYTES_MIN, snapshotBytes));
+        return appending.reachesSlots() && (adopted != null || snapshotSaved.isDone() && bytesSinceSnapshot > SNAPSHOT_AFTER_BYTES_MIN
+                && bytesSinceSnapshot + eventsSinceSnapshot * EVENT_HEAP_BYTES > snapshotBytes);
     }
 
     @Override
@@ -169,10 +177,15 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         return new SnapshotAdapter<>() {
             @Override
             public Object toJournal(ServerState state) {
+                long beganNanos = System.nanoTime();
                 var snapshot = state.snapshot();
                 snapshotBytes = snapshot.getSerializedSize();
-                bytesSinceSnapshot = 0;
-                return snapshot;
+                bytesSinceSnapshot = eventsSinceSnapshot = 0;
+                longestStep.add(beganNanos, System.nanoTime());
+                if (adopted != null) return snapshot;
+                snapshotSaved = new CompletableFuture<>();
+                snapshotSaved.whenComplete((_, failure) -> snapshotEnded(failure));
+                return new SnapshotPlugin.InBackground(snapshot, snapshotSaved);
             }
 
             @Override
@@ -182,6 +195,12 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
                 return ServerState.restore(snapshot);
             }
         };
+    }
+
+    /// Runs on any thread.
+    private void snapshotEnded(Throwable failure) {
+        snapshotTrouble = Optional.ofNullable(failure).map(why -> "the server's snapshot could not be written: " + why.getMessage());
+        snapshotTrouble.ifPresent(LOG::warn);
     }
 
     @Override
@@ -197,9 +216,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
                 .onSignal(SnapshotFailed.class, (_, failed) -> {
                     if (adopted != null) throw new JournalException("the slots cannot take over the journal from the metadata device: "
                             + failed.getFailure().getMessage(), failed.getFailure());
-                    snapshotTrouble = Optional.of("the server's snapshot could not be written: "
-                            + failed.getFailure().getMessage());
-                    LOG.warn(snapshotTrouble.get());
+                    snapshotSaved.completeExceptionally(failed.getFailure());
                 })
                 .build();
     }
@@ -287,7 +304,9 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         }
         if (work.tick) decision = decision.then(core.tick(now));
         decision.fences().forEach(this::fence);
-        return carryOut(state, decision, work.tick, renewer);
+        var effect = carryOut(state, decision, work.tick, renewer);
+        longestStep.add(now, System.nanoTime());
+        return effect;
     }
 
     // A second order for the same mount does no harm: the first may have failed.
@@ -352,6 +371,6 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
                 state.mountCount(), space, state.pools().metadataLow(state.mountCount()),
                 state.mounts().keySet().stream().anyMatch(rid -> state.pools().dataExhausted(HolderId.mount(rid))), core.dataComes(System.nanoTime()),
                 List.copyOf(runsByLevel), runs.weight(0), state.mergeJobsOut(), requests, batches, state.limits().exceeded(),
-                core.archive(System.nanoTime()), core.snapshotTrouble(System.nanoTime()));
+                core.archive(System.nanoTime()), core.snapshotTrouble(System.nanoTime()), longestStep.get(), "");
     }
 }

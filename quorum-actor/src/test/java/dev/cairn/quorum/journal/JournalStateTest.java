@@ -4,6 +4,7 @@ import static dev.cairn.quorum.journal.Journals.ID;
 import static dev.cairn.quorum.journal.Journals.append;
 import static dev.cairn.quorum.journal.Journals.snapshot;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.proto.JournalClaim;
 import dev.cairn.proto.JournalEntry;
@@ -91,5 +92,15 @@ class JournalStateTest {
         for (var entry : new JournalEntry[] {snapshot(3, 1, 2, 10), claim(0, 1), append(1, 6, 1, 10)})
             assertThat(copy.apply(entry)).isEqualTo(state.apply(entry));
         assertThat(copy.image()).isEqualTo(state.image());
+    }
+
+    @Test
+    void a_recovery_notices_that_a_late_snapshot_has_replaced_its_events() {
+        var journal = new JournalState();
+        journal.apply(Journals.append(0, 1, 3, 10));
+        assertThat(journal.replay(Journals.ID, 1, 3)).hasSize(3);
+        journal.apply(Journals.snapshot(2, 0, 1, 10));
+        assertThatThrownBy(() -> journal.replay(Journals.ID, 1, 3)).isInstanceOf(JournalException.Superseded.class);
+        assertThat(journal.replay(Journals.ID, 3, 3)).hasSize(1);
     }
 }

@@ -97,6 +97,20 @@ class RatisJournalTest {
     }
 
     @Test
+    void a_large_state_gets_one_image_when_the_log_outweighs_it() throws Exception {
+        start(0, 1);
+        long epoch = claim(slots[0]).getEpoch();
+        submit(slots[0], append(epoch, 1, 1, 10));
+        for (int part = 0; part < 20; part++) submit(slots[0], snapshot(1, part, 20, 1 << 20));
+        for (int nr = 2; nr < 12; nr++) submit(slots[0], append(epoch, nr, 1, 1 << 20));
+        var images = RaftFiles.of(directory(0), Journals.FSID).group().resolve("sm");
+        await().atMost(Duration.ofSeconds(60)).until(() -> !SnapshotFile.list(images).isEmpty());
+        assertThat(SnapshotFile.list(images).getLast().path().toFile().length() >> 20).isEqualTo(20);
+        start(2);
+        await().atMost(Duration.ofSeconds(60)).until(() -> slots[2].state().image().equals(slots[0].state().image()));
+    }
+
+    @Test
     void a_slot_that_has_never_had_an_entry_counts_for_the_majority() throws Exception {
         start(0, 2);
         submit(slots[0], append(claim(slots[0]).getEpoch(), 1, 3, 1000));

@@ -5,13 +5,15 @@ import dev.cairn.proto.ReadState;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.StatePart;
+import dev.cairn.quorum.journal.Ropes;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
 
 /// Gives all that the server knows to who checks the volume, in parts that any message has room for. One copy at a time: who
 /// begins ends what another one was reading.
 final class StateReading {
-    private static final int PART_BYTES = 1 << 20;
+    /// The reader keeps the parts, and a larger array would take whole regions of its heap.
+    private static final int PART_BYTES = 500_000;
 
     private final ServerState state;
     private ByteString copy = ByteString.EMPTY;
@@ -23,7 +25,7 @@ final class StateReading {
 
     void read(DecisionDraft draft, ServerRequest request, ReadState read) {
         if (read.getOffset() == 0) {
-            copy = state.snapshot().toByteString();
+            copy = Ropes.serialize(state.snapshot());
             eventNr = state.eventNr();
         }
         int from = (int) read.getOffset();

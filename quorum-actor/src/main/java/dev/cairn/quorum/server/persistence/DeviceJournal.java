@@ -15,6 +15,7 @@ import dev.cairn.quorum.journal.DeviceLog;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.journal.JournalNotes;
 import dev.cairn.quorum.journal.LogScan;
+import dev.cairn.quorum.journal.Ropes;
 import dev.cairn.quorum.server.core.JournalSpace;
 import dev.cairn.quorum.state.ServerState;
 import java.lang.foreign.Arena;
@@ -67,7 +68,7 @@ public final class DeviceJournal {
     /// @throws JournalException if the checksums are right and the contents make no sense
     static ServerState stateOf(LogScan.Generation generation) {
         try {
-            var state = ServerState.restore(ServerSnapshot.parseFrom(generation.image()));
+            var state = ServerState.restore(Ropes.parse(ServerSnapshot.newBuilder(), generation.image()).build());
             for (var record : generation.records()) {
                 JournalRecord.parseFrom(record).getEventsList().forEach(state::apply);
             }
@@ -184,7 +185,7 @@ public final class DeviceJournal {
     }
 
     private void beginGeneration(ServerState state) throws DeviceException {
-        var image = state.snapshot().toByteString();
+        var image = Ropes.serialize(state.snapshot());
         var space = new JournalSpace(state, current);
         var blocks = space.next(image.size());
         if (blocks.isEmpty()) {

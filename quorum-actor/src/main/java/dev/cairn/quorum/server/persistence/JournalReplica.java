@@ -12,9 +12,11 @@ import dev.cairn.block.FencedException;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.proto.JournalRecord;
 import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.journal.DeviceLog;
 import dev.cairn.quorum.journal.JournalArea;
+import dev.cairn.quorum.journal.Ropes;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -24,6 +26,8 @@ import java.util.concurrent.CompletionException;
 import java.util.function.Supplier;
 
 /// The journal on one opening of one disk. The term's thread calls the methods, and one write at a time runs on another thread.
+///
+/// A large image takes a disk seconds. So the next generation begins before the present one is full, and each write adds a slice to it.
 final class JournalReplica {
     /// As long as a mount waits for a disk.
     private static final Duration SILENCE_MAX = Duration.ofSeconds(5);
@@ -32,6 +36,9 @@ final class JournalReplica {
     private static final int LOOKS_PER_RENEWAL = 10;
     /// Blocks rot unseen while nobody reads them, so even an idle volume writes its journal anew.
     private static final Duration RENEW_EVERY = Duration.ofDays(1);
+    private static final int SLICE_BYTES = 1 << 20;
+    /// The next generation begins when this part of the room for records is left.
+    private static final int LAST_PART = 4;
     private static final DeviceUser SERVER = new DeviceUser(-1, 0);
 
     private interface Write {
@@ -47,6 +54,10 @@ final class JournalReplica {
     private long begunNanos;
     /// Null before the first generation.
     private volatile DeviceLog log;
+    /// The generation whose image is not whole yet, or null; and one record of all events since that image.
+    private volatile DeviceLog next;
+    private ByteString sinceImage = ByteString.EMPTY;
+    private volatile long reserveBytes;
     private volatile long durableEventNr;
     private volatile long progressNanos;
     private volatile boolean closed;
@@ -70,18 +81,43 @@ final class JournalReplica {
     ///
     /// @param image of the state at `eventNr`, which has exactly the events that were added
     /// @param ended runs when the write has ended
-    void catchUp(long eventNr, Supplier<ByteString> image, Runnable ended) {
+    void catchUp(long eventNr, Supplier<ServerSnapshot> image, Runnable ended) {
         long nowNanos = node.time.nowNanos();
         if (!writing.isDone() || writing.isCompletedExceptionally()) {
             return;
         }
-        if (log == null || nowNanos - begunNanos > RENEW_EVERY.toNanos() || !log.hasRoomFor(DeviceJournal.bytesOf(pending))) {
+        var record = JournalRecord.newBuilder().addAllEvents(pending).build();
+        long recordBytes = record.getSerializedSize();
+        if (next != null ? !next.hasRoomFor(sinceImage.size() + recordBytes)
+                : log == null || nowNanos - begunNanos > RENEW_EVERY.toNanos() || !log.hasRoomFor(recordBytes + reserveBytes)) {
             begunNanos = nowNanos;
-            var bytes = image.get();
-            start(eventNr, ended, () -> log = JournalArea.of(device).begin(new GuardedDisk(), term.fsid, eventNr, bytes));
-        } else if (!pending.isEmpty()) {
-            var record = JournalRecord.newBuilder().addAllEvents(pending).build();
-            start(eventNr, ended, () -> log.append(eventNr, record.toByteString()));
+            var state = image.get();
+            start(eventNr, ended, () -> {
+                next = JournalArea.of(device).prepare(new GuardedDisk(), term.fsid, eventNr, Ropes.serialize(state));
+                reserveBytes = state.getSerializedSize() > SLICE_BYTES ? next.roomBytes() / LAST_PART : 0;
+                sinceImage = ByteString.EMPTY;
+                write(eventNr, record.toByteString());
+            });
+        } else if (next != null || !pending.isEmpty()) {
+            start(eventNr, ended, () -> {
+                var bytes = record.toByteString();
+                sinceImage = next == null ? ByteString.EMPTY : sinceImage.concat(bytes);
+                write(eventNr, bytes);
+            });
+        }
+    }
+
+    private void write(long eventNr, ByteString record) throws DeviceException {
+        boolean fits = log != null && log.hasRoomFor(record.size());
+        if (next != null && next.advance(fits ? SLICE_BYTES + 2L * LAST_PART * record.size() : Long.MAX_VALUE)) {
+            if (!sinceImage.isEmpty()) {
+                next.append(eventNr, sinceImage);
+            }
+            JournalArea.of(device).eraseOtherThan(new GuardedDisk(), next);
+            log = next;
+            next = null;
+        } else if (!record.isEmpty()) {
+            log.append(eventNr, record);
         }
     }
 

@@ -1,7 +1,7 @@
 package dev.cairn.quorum.server.persistence;
 
-import com.google.protobuf.ByteString;
 import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.state.ServerState;
@@ -26,7 +26,7 @@ final class JournalReplicas {
     /// By device number.
     private final Map<Integer, JournalReplica> open = new TreeMap<>();
     /// Shared by the replicas during one batch; null until one needs it.
-    private @Nullable ByteString image;
+    private @Nullable ServerSnapshot image;
     /// Of the latest image.
     private int imageBytes;
     private volatile long mapVersion;
@@ -76,10 +76,10 @@ final class JournalReplicas {
         }
     }
 
-    private ByteString imageOf(ServerState state) {
+    private ServerSnapshot imageOf(ServerState state) {
         if (image == null) {
-            image = state.snapshot().toByteString();
-            imageBytes = image.size();
+            image = state.snapshot();
+            imageBytes = image.getSerializedSize();
         }
         return image;
     }

@@ -12,6 +12,7 @@ import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.journal.JournalNotes;
 import dev.cairn.quorum.journal.LogScan;
+import dev.cairn.quorum.journal.Ropes;
 import dev.cairn.quorum.server.core.FormatDesk;
 import dev.cairn.quorum.server.core.JournalSpace;
 import dev.cairn.quorum.server.decision.DecisionDraft;
@@ -48,7 +49,7 @@ public final class RecordedState {
         var recorded = Journal.recorded(journalDirectory, fsid, persistenceId(fsid));
         try {
             var state = recorded.snapshot() == null ? new ServerState()
-                    : ServerState.restore(ServerSnapshot.parseFrom(recorded.snapshot()));
+                    : ServerState.restore(Ropes.parse(ServerSnapshot.newBuilder(), recorded.snapshot()).build());
             for (var event : recorded.events()) state.apply(ServerEvent.parseFrom(event));
             return state.initialized() ? state : null;
         } catch (InvalidProtocolBufferException e) {

@@ -24,6 +24,7 @@ import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.replication.PlacedVolume;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.io.Waiting;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -43,6 +44,7 @@ class DiskJournalTest {
     private static final int FIRST_NR = 2;
 
     private final List<SimulatedDevice> disks = new ArrayList<>();
+    private final AtomicLong writtenBytes = new AtomicLong();
     private final AtomicLong nanos = new AtomicLong();
     private final Waiting time = new Waiting() {
         @Override
@@ -60,6 +62,7 @@ class DiskJournalTest {
             SYSTEM.unpark(thread);
         }
     };
+    private JournalArea area = AREA;
     private Executor threads = Runnable::run;
     private int unreachableDisk = -1;
     private JournalledHistory history;
@@ -71,7 +74,7 @@ class DiskJournalTest {
         disks.clear();
         var devices = new ArrayList<VolumeDevice>();
         for (var machine : machines.split("", machines.length())) {
-            devices.add(AREA.reserve(VolumeDevice.newBuilder()).setNr(FIRST_NR + disks.size()).setNodeId(machine).build());
+            devices.add(area.reserve(VolumeDevice.newBuilder()).setNr(FIRST_NR + disks.size()).setNodeId(machine).build());
             disks.add(SimulatedDevice.create(machine + disks.size(), 4096, DISK_BYTES / 4096, history.metadata.recording()));
         }
         node = new JournalDisks(device -> DeviceAccess.direct(linked(device.getNr() - FIRST_NR)), () -> slots,
@@ -85,6 +88,9 @@ class DiskJournalTest {
             protected void carryOut(DeviceOperation operation) throws DeviceException {
                 if (disk == unreachableDisk) {
                     throw new UnreachableException("its node has closed it", null);
+                }
+                if (operation instanceof DeviceOperation.Write write) {
+                    writtenBytes.addAndGet(write.bytes());
                 }
                 operation.applyTo(device);
             }
@@ -125,6 +131,31 @@ class DiskJournalTest {
         System.out.printf("%d power cuts with %d slots%n", cuts, slots);
     }
 
+    @Test
+    void aLargeImageIsWrittenInSlicesWhileCommitsGoOn() throws DeviceException {
+        area = new JournalArea(1024, 128);
+        begin(1, 1, "aa");
+        history.commitInline(3_500_000);
+        history.endBatch(false);
+        nanos.addAndGet(Duration.ofDays(2).toNanos());
+        long allBytes = 0;
+        for (int commit = 0; commit < 4; commit++) {
+            writtenBytes.set(0);
+            history.commitInline(100);
+            history.endBatch(false);
+            assertThat(writtenBytes.get()).as("two slices at most, in two copies on two disks").isLessThan(4 * 2_300_000);
+            allBytes += writtenBytes.get();
+            var disk = disks.getFirst().crash(history.metadata.recording().now(), history.random, Tearing.SECTORS_512);
+            var replica = StoredReplica.read(disk, area, FSID).orElseThrow();
+            assertThat(replica.damaged()).isFalse();
+            assertThat(replica.state().snapshot().equals(history.state.snapshot())).isTrue();
+            if (commit == 1) {
+                cutTheNextStart(disk, history.state.eventNr());
+            }
+        }
+        assertThat(allBytes).isBetween(4 * 3_500_000L, 4 * 3_700_000L);
+    }
+
     private void cut(long instant, boolean hasEverything) throws DeviceException {
         var tearing = Tearing.values()[history.random.nextInt(Tearing.values().length)];
         var crashed = disks.stream().map(disk -> disk.crash(instant, history.random, tearing)).toList();
@@ -143,9 +174,9 @@ class DiskJournalTest {
     }
 
     private void cutTheNextStart(SimulatedDevice disk, long eventNr) throws DeviceException {
-        AREA.begin(disk, FSID, history.state.eventNr(), history.state.snapshot().toByteString());
+        area.begin(disk, FSID, history.state.eventNr(), history.state.snapshot().toByteString());
         for (long boundary : disk.recording().flushBoundaries()) {
-            assertThat(StoredReplica.read(disk.crash(boundary - 1, history.random, Tearing.SECTORS_512), AREA, FSID).orElseThrow().state()
+            assertThat(StoredReplica.read(disk.crash(boundary - 1, history.random, Tearing.SECTORS_512), area, FSID).orElseThrow().state()
                     .eventNr()).isIn(eventNr, history.state.eventNr());
         }
     }
