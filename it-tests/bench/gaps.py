@@ -15,6 +15,7 @@ from pathlib import Path
 from size import CAIRN, DISK_BYTES, DISKS, ROOT, Cluster, cairn, create, failover, run, wait_until
 
 JDK = Path(cairn("java-home").strip())
+JAR = next(jar for jar in (CAIRN.with_name("cairn-node.jar"), CAIRN.parent / "node/target/cairn-node.jar") if jar.exists())
 
 
 class DegradedCluster(Cluster):
@@ -70,7 +71,7 @@ def main():
         gauges(cluster)
         cluster.down()
         print(run(JDK / "bin/java", "-Xmx8g", "-XX:+UseSerialGC", "--enable-native-access=ALL-UNNAMED", "-cp",
-                  f"{CAIRN.parent}/node/target/cairn-node.jar:{ROOT}/it-tests/target/test-classes", "dev.cairn.node.Gaps",
+                  f"{JAR}:{ROOT}/it-tests/target/test-classes", "dev.cairn.node.Gaps",
                   cluster.states[0], options.extents), end="")
         with cluster.timed("first start, as after a recovery"):
             cluster.up()

@@ -1,7 +1,8 @@
 package dev.cairn.replication.map;
 
-import java.util.HashMap;
+import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.Function;
 import org.jspecify.annotations.NullMarked;
 
@@ -13,24 +14,34 @@ public final class Losses {
     /// The fewest failure domains without which the copies cannot be decoded. Of two codes the stronger one counts.
     public static int fatal(List<Copy> copies, Function<Copy, Object> domain) {
         int fatal = 0;
+        // Plans and reports ask this several times for each chunk, so it uses arrays.
+        var domains = new Object[copies.size()];
+        var indexes = new int[copies.size()];
         for (int k = 1; k <= Code.K_MAX; k *= 2) {
-            var indexes = new HashMap<Object, Integer>();
-            for (var copy : copies) {
+            int count = 0;
+            for (int i = 0; i < copies.size(); i++) {
+                var copy = copies.get(i);
                 if (copy.k() == k) {
-                    indexes.merge(domain.apply(copy), 1 << copy.index(), (one, other) -> one | other);
+                    domains[count] = domain.apply(copy);
+                    indexes[count] = 0;
+                    int at = 0;
+                    while (!Objects.equals(domains[at], domains[count])) {
+                        at++;
+                    }
+                    indexes[at] |= 1 << copy.index();
+                    count = Math.max(count, at + 1);
                 }
             }
-            int left = k == 1 || indexes.isEmpty() ? 0 : mostUndecodable(List.copyOf(indexes.values()), 0, 0, k);
-            fatal = Math.max(fatal, indexes.size() - left);
+            fatal = Math.max(fatal, count - (k == 1 || count == 0 ? 0 : mostUndecodable(Arrays.copyOf(indexes, count), 0, 0, k)));
         }
         return fatal;
     }
 
     /// The most domains from `first` on that have fewer than k indexes together with `had`. Each domain is a bit set of its indexes.
-    private static int mostUndecodable(List<Integer> domains, int first, int had, int k) {
+    private static int mostUndecodable(int[] domains, int first, int had, int k) {
         int most = 0;
-        for (int i = first; i < domains.size() - most; i++) {
-            int joined = had | domains.get(i);
+        for (int i = first; i < domains.length - most; i++) {
+            int joined = had | domains[i];
             if (Integer.bitCount(joined) < k) {
                 most = Math.max(most, 1 + mostUndecodable(domains, i + 1, joined, k));
             }

@@ -9,9 +9,10 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.Losses;
 import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.TreeMap;
 
 /// Works out from the map how well a volume is protected at this moment. A copy counts when its device is in and it misses no block of
 /// its chunk that is in use.
@@ -20,7 +21,8 @@ public final class Protection {
     private final SpacePools pools;
     private final Spread spread;
     private final boolean withUsage;
-    private final Map<Integer, CopiesReport.Device.Builder> devices = new TreeMap<>();
+    private final Map<Integer, CopiesReport.Device.Builder> devices = new LinkedHashMap<>();
+    private final Map<Integer, String> drives = new HashMap<>();
     private final CopiesReport.Builder report = CopiesReport.newBuilder().setFewestMachines(Integer.MAX_VALUE)
             .setFewestDisks(Integer.MAX_VALUE).setFewestMetadataCopies(Integer.MAX_VALUE);
 
@@ -29,6 +31,7 @@ public final class Protection {
         this.pools = pools;
         this.spread = spread;
         this.withUsage = withUsage;
+        map.devices().forEach(device -> drives.put(device.getNr(), Spread.drive(device)));
     }
 
     /// @param withUsage also count the used bytes of each device
@@ -58,7 +61,11 @@ public final class Protection {
     }
 
     private long usedBytes(Role space, List<Extent> extents) {
-        return extents.stream().mapToLong(extent -> extent.count() - pools.freeBlocks(space, extent)).sum() * space.blockBytes();
+        long blocks = 0;
+        for (var extent : extents) {
+            blocks += extent.count() - pools.freeBlocks(space, extent);
+        }
+        return blocks * space.blockBytes();
     }
 
     private void count(Chunk chunk) {
@@ -103,7 +110,7 @@ public final class Protection {
             report.setUnconvertedBytes(report.getUnconvertedBytes() + usedBytes(space, List.of(blocks)));
         }
         report.setFewestMachines(Math.min(report.getFewestMachines(), Losses.fatal(whole, copy -> spread.machine(copy.device()))))
-                .setFewestDisks(Math.min(report.getFewestDisks(), Losses.fatal(whole, copy -> Spread.drive(map.device(copy.device())))));
+                .setFewestDisks(Math.min(report.getFewestDisks(), Losses.fatal(whole, copy -> drives.get(copy.device()))));
         if (space == Role.METADATA) {
             report.setFewestMetadataCopies(Math.min(report.getFewestMetadataCopies(), chunk.copies().size()));
         }

@@ -9,7 +9,6 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import java.util.ArrayDeque;
 import java.util.Collections;
-import java.util.Comparator;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -54,8 +53,23 @@ final class StripedRefill {
         devices.forEach(nr -> heldBlocks.merge(nr, blocks, Long::sum));
     }
 
-    private long load(List<Integer> devices) {
-        return devices.stream().mapToLong(nr -> heldBlocks.getOrDefault(nr, 0L)).sum();
+    /// An old volume's refill asks this for each of hundreds of gaps, among hundreds of sets of devices.
+    private List<Integer> leastLoaded() {
+        var held = new long[heldBlocks.isEmpty() ? 0 : Collections.max(heldBlocks.keySet()) + 1];
+        heldBlocks.forEach((nr, blocks) -> held[nr] = blocks);
+        List<Integer> least = List.of();
+        long leastLoad = Long.MAX_VALUE;
+        for (var devices : ranges.keySet()) {
+            long load = 0;
+            for (int i = 0; i < devices.size() && devices.get(i) < held.length; i++) {
+                load += held[devices.get(i)];
+            }
+            if (load < leastLoad) {
+                least = devices;
+                leastLoad = load;
+            }
+        }
+        return least;
     }
 
     /// Up to `count` blocks.
@@ -63,7 +77,7 @@ final class StripedRefill {
         long sliceBlocks = Math.ceilDiv(count, SLICES * stripeBlocks) * stripeBlocks;
         var found = new ExtentSet();
         while (found.blocks() < count && found.extents() < extentsMax && !ranges.isEmpty()) {
-            var devices = Collections.min(ranges.keySet(), Comparator.comparingLong(this::load));
+            var devices = leastLoaded();
             var queue = ranges.get(devices);
             var range = queue.removeFirst();
             var place = free.firstFit(Stripes.BLOCKS, range.start());

@@ -47,6 +47,7 @@ final class CopyDesk {
     static final int COPIES_PER_TICK = 500;
     /// A tick looks at so many missing extents, and clears as many.
     static final int EXTENTS_PER_TICK = 4096;
+    private static final int DROPS_PER_TICK = 4096;
     private static final int CANDIDATES_MAX = 16;
     /// Each gap between files would split a missing set, and an old volume has millions. That ends at so many extents in all.
     static final int SPLIT_EXTENTS_MAX = 1 << 14;
@@ -522,13 +523,16 @@ final class CopyDesk {
 
     /// Drops the leaving copies that the [DropRule] approves.
     void dropLeaving(DecisionDraft draft, VerificationDesk verification) {
-        if (maps.map().chunksWithLeavingCopies().isEmpty()) {
+        if (maps.map().chunksWithLeavingCopies().isEmpty() || !draft.hasRoom()) {
             return;
         }
         long settled = maps.settledVersion();
         var change = ChunkMapDelta.newBuilder();
         var rule = verification.dropRule();
         for (var chunk : maps.map().chunksWithLeavingCopies()) {
+            if (change.getChunksCount() == DROPS_PER_TICK) {
+                break;
+            }
             var dropped = rule.approved(chunk, copy -> maps.unchangedSince(copy) <= settled, verification.isPossible());
             if (!dropped.isEmpty()) {
                 verification.dropping(draft, chunk);

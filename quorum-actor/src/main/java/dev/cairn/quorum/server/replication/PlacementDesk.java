@@ -94,7 +94,7 @@ public final class PlacementDesk {
         // A conversion has few chunks, but a step ranks each of their many unfilled copies.
         long costTicks = Math.max(map.chunkCount() / CHUNKS_PER_TICK, map.missing().size() / CopyDesk.COPIES_PER_TICK);
         long pauseTicks = unfinished || Placement.isMetadataTight(pools) ? 1 + costTicks : REST_TICKS;
-        if (situation.equals(plannedFor) && ticksSinceStep < pauseTicks) {
+        if ((situation.equals(plannedFor) && ticksSinceStep < pauseTicks) || !draft.hasRoom()) {
             return;
         }
         openJournalAreas(draft);

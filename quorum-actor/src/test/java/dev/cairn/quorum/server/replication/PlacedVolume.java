@@ -136,6 +136,7 @@ public final class PlacedVolume {
     }
 
     public void tick() {
+        draft.take();
         nowNanos += ServerSettings.DEFAULT.tick().toNanos();
         maps.settled(RID, map.version());
         maps.tick(draft);
