@@ -2,6 +2,7 @@ package dev.cairn.block;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.proto.JournalPoint;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.NullMarked;
@@ -28,7 +29,8 @@ public record DiskStamp(long generation, Optional<JournalPoint> point) {
     /// The newer of the notes that are sound, past the page cache.
     public static DiskStamp read(BlockDevice device, long fsid) {
         return NOTES.stream().flatMap(note -> read(note, device, fsid).stream())
-                .reduce((first, second) -> second.generation > first.generation ? second : first)
+                .max(Comparator.comparingLong(DiskStamp::generation)
+                        .thenComparingLong(stamp -> stamp.point.map(JournalPoint::getEventNr).orElse(0L)))
                 .orElse(new DiskStamp(0, Optional.empty()));
     }
 

@@ -51,16 +51,19 @@ class ClusterHistory extends World {
     private final Operator operator = new Operator(this, commands);
     private final boolean onlyMachine;
     private final boolean rots;
+    private final boolean practisesARestore;
     private final int diskBytes;
     /// The next write of each of these stamps is garbled on its way.
     private final Set<Integer> toGarble = new HashSet<>();
     private long lastRid = 0x1000;
+    private long lastEpochId;
     private int drillsLeft;
     private long drillAtNanos;
 
     ClusterHistory(long seed, Omission omission, Consumer<String> log) {
         super(seed, omission, 20, log);
         onlyMachine = seed % 3 == 0;
+        practisesARestore = seed % 5 == 3;
         rots = seed % 4 == 2;
         diskBytes = seed % 4 == 1 && !onlyMachine ? SMALL_DISK_BYTES : DISK_BYTES;
     }
@@ -84,6 +87,10 @@ class ClusterHistory extends World {
 
     long newRid() {
         return ++lastRid;
+    }
+
+    long newEpochId() {
+        return ++lastEpochId;
     }
 
     List<OwnedDisk> ownedDisks() {
@@ -165,6 +172,9 @@ class ClusterHistory extends World {
     }
 
     void letTheOperatorErr() {
+        if (practisesARestore) {
+            operator.practiseARestore();
+        }
         if (oneIn(4)) {
             operator.retireTheWrongMachine();
         } else if (!oneIn(3)) {
@@ -186,7 +196,7 @@ class ClusterHistory extends World {
     }
 
     /// Mostly until each has something to lose. A program that lacks a majority or a disk never gets there.
-    private void letProgramsWork() {
+    void letProgramsWork() {
         var running = machines.stream().filter(Machine::isUp).toList();
         within(oneIn(4) ? 0 : 12 * SECOND, () -> running.stream().allMatch(machine -> machine.program.fsyncs > 0));
         time.sleep(upTo(4 * SECOND));

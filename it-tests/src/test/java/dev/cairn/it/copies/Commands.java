@@ -2,6 +2,7 @@ package dev.cairn.it.copies;
 
 import static dev.cairn.it.copies.Scheduler.SECOND;
 
+import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.node.cluster.CopiesView;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.CopiesReport;
@@ -70,7 +71,8 @@ final class Commands {
     private boolean mayStart(Machine machine) {
         var refused = machine.directory.journal().map(HistoryRule::of)
                 .map(rule -> machine.directory.quorum.slots.size() > 1 ? rule.lagging() : rule)
-                .map(rule -> rule.refused(machine.namedDisks().stream().flatMap(disk -> disk.pointsAtOpening().stream()).toList()))
+                .map(rule -> rule.refusedAtStart(machine.namedDisks().stream()
+                        .flatMap(disk -> disk.pointsAtOpening().stream()).toList()))
                 .orElse(List.of());
         return refused.isEmpty() || refuse("up", refused.stream().map(JournalPoint::getPath).toList());
     }
@@ -79,7 +81,7 @@ final class Commands {
     boolean upAtNewAddress(Machine machine) {
         var directory = machine.directory;
         var heard = directory.journal().filter(_ -> directory.quorum.slots.equals(Set.of(directory.nodeId))).orElse(null);
-        if (heard == null || !admit("up --listen", heard, machine.namedDisks(), false)) {
+        if (heard == null || !mayStart(machine) || !admit("up --listen", heard, machine.namedDisks(), false)) {
             return false;
         }
         var newest = RecoveryChoice.atNewAddress(machine.namedDisks().stream().map(disk -> disk.evidence(disk.cached)).toList(),
@@ -130,6 +132,11 @@ final class Commands {
         }
         if (!choice.rivals().isEmpty() || (choice.needsAcceptedLoss() && !insists)) {
             return refuse("recover", choice.rivals());
+        }
+        givenUp.addAll(choice.namesNeeded());
+        choice = choose(machine, given, givenUp);
+        if (!choice.rivals().isEmpty() || !choice.namesNeeded().isEmpty()) {
+            throw new Violation(Kind.STUCK, "recover refuses the names that it has asked for: " + givenUp);
         }
         noteConsent(choice, givenUp);
         var nodeId = nodeId(machine);

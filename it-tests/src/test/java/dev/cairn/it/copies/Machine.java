@@ -116,7 +116,7 @@ final class Machine extends Node {
             } else {
                 order(ManageCopies.newBuilder().addAdd(disk.describe().clearOpening().clearGeneration()), _ -> {});
             }
-            if (directory.log != null) {
+            if (directory.log != null && disk.isAdmitted()) {
                 disk.mark = new OwnedDisk.Mark(directory.quorum, id, directory.log.length());
             }
         }

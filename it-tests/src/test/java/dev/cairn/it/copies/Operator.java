@@ -113,6 +113,44 @@ final class Operator {
         }
     }
 
+    /// Backs up state directories and disks together, and later runs that backup. Then the real disks return to the drill's machines.
+    void practiseARestore() {
+        var quorum = world.original;
+        var members = quorum.running();
+        if (world.oneIn(2)) {
+            stop(members);
+        }
+        var backup = new SiteImage(quorum, members);
+        // Without a new opening, a disk shows changes with its next generation.
+        runAndStop(members, 7 * SECOND);
+        var real = new SiteImage(quorum, members);
+
+        world.say(() -> "the operator starts a backup of state directories and disks");
+        world.count("restore drills");
+        backup.restoreDirectories();
+        backup.restoreDisks();
+        runAndStop(members, world.upTo(20 * SECOND));
+
+        world.say(() -> "the real disks take the place of the images");
+        real.restoreDisks();
+        runAndStop(members, 0);
+        if (!real.changedDisks().isEmpty()) {
+            throw new Violation(Kind.SILENT_LOSS, "the drill has written to " + real.changedDisks());
+        }
+        world.ledger.forfeit(quorum.history, real.log.contents());
+        if (world.oneIn(2)) {
+            real.restoreDirectories();
+            members.forEach(commands::up);
+        }
+    }
+
+    private void runAndStop(List<Machine> members, long furtherNanos) {
+        members.forEach(commands::up);
+        world.letProgramsWork();
+        world.time.sleep(furtherNanos);
+        stop(members);
+    }
+
     /// Sometimes they get their disks back first.
     void startForgottenMachines() {
         boolean returnsDisks = world.oneIn(2);

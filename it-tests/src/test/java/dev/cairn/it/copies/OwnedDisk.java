@@ -58,6 +58,10 @@ final class OwnedDisk extends Disk {
         return stamped.stamp().point().isEmpty() || world.omits(Omission.CLUSTER_HISTORY_RULE) ? points() : stamped.points();
     }
 
+    boolean isAdmitted() {
+        return points == null;
+    }
+
     void adopt(HistoryRule rule, JournalPoint stamp) {
         try {
             evidence(cached).adopt(direct(cached), List.of(area), rule, stamp);

@@ -43,7 +43,7 @@ final class Term extends Link.Caller {
         this.quorum = quorum;
         this.host = host;
         state = quorum.replay(quorum.log);
-        core = new ServerCore(state, ServerSettings.DEFAULT, state::geometry, () -> world.time.nowNanos() / MILLI);
+        core = new ServerCore(state, ServerSettings.DEFAULT, state::geometry, () -> world.time.nowNanos() / MILLI, world::newEpochId);
         journal = new JournalDisks(Link.directory(world, this), quorum.slots::size, write -> world.time.spawn(this, write), world.time)
                 .beginTerm(World.FSID, AnswerLease.ALWAYS);
         world.time.spawn(this, this::serve);

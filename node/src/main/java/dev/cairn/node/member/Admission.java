@@ -146,7 +146,7 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
     }
 
     private CopiesReport report() {
-        return server().manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN);
+        return server().manage(ManageCopies.newBuilder().setWantsEpochs(true).build(), ANSWER_WITHIN);
     }
 
     private static List<VolumeDevice> devices(CopiesReport report) {

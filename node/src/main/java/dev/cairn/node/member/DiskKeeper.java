@@ -22,7 +22,6 @@ import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeDevice.Medium;
-import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.server.persistence.DiskEvidence;
 import java.nio.file.Path;
@@ -79,7 +78,7 @@ final class DiskKeeper {
         private volatile String failure;
         /// What the disk said when it was opened.
         private volatile List<JournalPoint> points = List.of();
-        /// Nothing is written before the rule of histories has admitted the disk, at the node's start or at the server.
+        /// Nothing is written before the server has admitted the disk. The node's own journal may lag, and pass a drill's original.
         private volatile boolean admitted;
         private volatile boolean refused;
         private volatile Optional<JournalPoint> wantedStamp = Optional.empty();
@@ -98,6 +97,10 @@ final class DiskKeeper {
             this.endByte = endByte;
             medium = DiskIdentity.medium(path);
             drive = DiskIdentity.sharedDrive(path);
+        }
+
+        boolean isAdmitted() {
+            return admitted;
         }
 
         boolean serves() {
@@ -221,14 +224,9 @@ final class DiskKeeper {
                 withReplica ? List.of(JournalArea.ofDisk(open.endByte)) : List.of(), node.fsid).points();
     }
 
-    /// Admits the disk if it is open, or returns the points that speak against that.
-    List<JournalPoint> judge(HistoryRule rule) {
-        var open = opening;
-        if (open == null) {
-            return List.of();
-        }
-        open.admitted = rule.refused(open.points).isEmpty();
-        return open.admitted ? List.of() : rule.refused(points(open, true));
+    /// What the disk says of its history; nothing while it is not open.
+    List<JournalPoint> points(boolean withReplica) {
+        return Optional.ofNullable(opening).map(open -> withReplica ? points(open, true) : open.points).orElse(List.of());
     }
 
     /// The disk's points, if the server has refused it.

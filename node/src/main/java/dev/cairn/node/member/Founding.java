@@ -185,11 +185,14 @@ public record Founding(StateDirectory state) {
     private void admit(GivenDisks all, HistoryRule rule, Permission permission) throws IOException {
         var own = new MemberFile(state).read().getDisksList().stream().filter(Member.Disk::getAdded)
                 .map(disk -> MemberFile.bytes(MemberFile.uuid(disk))).toList();
+        var points = DiskEvidence.points(all.evidence(rule.journal().getFsid()));
         // No option takes the volume back to a backup of the state directory: its free blocks have files by now.
-        var verdict = rule.admit(DiskEvidence.points(all.evidence(rule.journal().getFsid())),
+        var verdict = rule.admit(points,
                 point -> permission.consent().givesUp(rule, point) && !(rule.isOwn(point) && own.contains(point.getDisk())));
-        if (!verdict.conflicts().isEmpty()) {
-            throw new HistoryFile(state).refusal(rule, verdict.conflicts());
+        var conflicts = verdict.conflicts().isEmpty() ? rule.refusedAtStart(points).stream().filter(rule::isStale).toList()
+                : verdict.conflicts();
+        if (!conflicts.isEmpty()) {
+            throw new HistoryFile(state).refusal(rule, conflicts);
         }
         permission.announce(rule, verdict);
         if (!permission.dryRun()) {

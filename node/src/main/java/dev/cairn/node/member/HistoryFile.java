@@ -120,8 +120,13 @@ public record HistoryFile(StateDirectory state) {
     /// Why the node does not start with these disks.
     IOException refusal(HistoryRule rule, List<JournalPoint> refused) {
         var text = new HistoryText(refreshed(rule));
-        return new IOException(!refused.stream().allMatch(rule::isOwn) ? text.refusal(state.dir().toString(), refused)
-                : text.conflict(state.dir().toString(), refused) + ". The state directory is older than the disks, and no disk has been "
-                        + "changed; 'cairn recover --state STATE' goes on from the disks");
+        if (!refused.stream().allMatch(rule::isOwn)) {
+            return new IOException(text.refusal(state.dir().toString(), refused));
+        }
+        return new IOException(text.conflict(state.dir().toString(), refused) + (text.areAhead(refused)
+                ? ". The state directory is older than the disks, and no disk has been changed; "
+                : ". The state directory has run with other copies of these disks, and no disk has been changed; use the state "
+                        + "directory and the disks that were last used together. Otherwise ")
+                + "'cairn recover --state STATE' goes on from the disks");
     }
 }

@@ -73,7 +73,7 @@ public final class OwnDisks implements AutoCloseable {
     /// The disks that the server has named in its last answer.
     private volatile Set<ByteString> listed = Set.of();
     private volatile String trouble;
-    /// The first comparison finishes a growth that was interrupted.
+    /// The first comparison of admitted disks finishes a growth that was interrupted.
     private boolean compared;
 
     private OwnDisks(MemberFile file, DeviceLabel label, NodeIdentity identity, ActorSystem<?> system, Consumer<DeviceGate> onGate)
@@ -121,9 +121,13 @@ public final class OwnDisks implements AutoCloseable {
         return MemberFile.bytes(MemberFile.uuid(disk));
     }
 
-    /// Admits the open disks, or returns the points that speak against that. The server judges the disks that open later.
+    /// The points that keep the node from starting. The server judges each disk again.
     List<JournalPoint> judge(HistoryRule rule) {
-        return member.getDisksList().stream().flatMap(disk -> keepers.get(key(disk)).judge(rule).stream()).toList();
+        return rule.refusedAtStart(points(false)).isEmpty() ? List.of() : rule.refusedAtStart(points(true));
+    }
+
+    private List<JournalPoint> points(boolean withReplicas) {
+        return member.getDisksList().stream().flatMap(disk -> keepers.get(key(disk)).points(withReplicas).stream()).toList();
     }
 
     /// The points of the disks that the server has refused.
@@ -166,8 +170,9 @@ public final class OwnDisks implements AutoCloseable {
                 .anyMatch(disk -> !disk.getAdded() || !listed.contains(key(disk)) || !withPresentPath(disk).equals(disk));
         try {
             if (due) {
+                boolean admitted = keepers.values().stream().map(DiskKeeper::opening).allMatch(open -> open == null || open.isAdmitted());
                 compare();
-                compared = true;
+                compared = admitted;
             }
             trouble = null;
         } catch (QuorumException e) {
@@ -260,7 +265,7 @@ public final class OwnDisks implements AutoCloseable {
     private void growLabels(Map<ByteString, VolumeDevice> devices) throws DeviceException {
         for (var device : devices.values()) {
             var open = Optional.ofNullable(keepers.get(device.getUuid())).map(DiskKeeper::opening).orElse(null);
-            if (open != null && open.endByte < JournalArea.endByte(device)) {
+            if (open != null && open.isAdmitted() && open.endByte < JournalArea.endByte(device)) {
                 open.disk.growLabel(JournalArea.endByte(device));
             }
         }
@@ -335,7 +340,7 @@ public final class OwnDisks implements AutoCloseable {
     }
 
     private HistoryRule rule() {
-        var journal = HistoryRule.of(server.manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN)).journal();
+        var journal = HistoryRule.of(server.manage(ManageCopies.newBuilder().setWantsEpochs(true).build(), ANSWER_WITHIN)).journal();
         return new HistoryRule(journal.toBuilder().setFsid(label.fsid()).build());
     }
 

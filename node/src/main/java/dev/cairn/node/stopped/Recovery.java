@@ -8,7 +8,6 @@ import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.config.NodeConfig;
-import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.RecoveredVolume;
 import dev.cairn.proto.VolumeHistory;
 import dev.cairn.quorum.history.HistoryRule;
@@ -100,16 +99,23 @@ public record Recovery(NodeConfig.Devices volume, HistoryRule.Consent consent, b
         var state = RecordedState.readWhatIsLeft(label, devices.metadata(), devices.data(), journals);
         var scan = LogScan.of(devices.metadata(), devices.data(), label.fsid());
         boolean incomplete = state == null || state.eventNr() < scan.durableEventNr() || (!filesSuffice && scan.newest().isEmpty());
-        var refused = state == null ? List.<JournalPoint>of() : new PairStamps(devices.metadata(), devices.data()).refusedBy(state);
-        if (state == null || (incomplete && !consent.acceptLoss())
-                || !HistoryRule.of(state).admit(refused, consent).conflicts().isEmpty()) {
+        if (state == null || (incomplete && !consent.acceptLoss())) {
             // This names what is missing.
             RecordedState.read(label, devices.metadata(), devices.data(), journals);
             throw new IOException("the volume's journal is incomplete; 'cairn check META DATA' says why");
         }
+        var refused = new PairStamps(devices.metadata(), devices.data()).refusedBy(state);
+        var rule = HistoryRule.of(state);
+        for (var point : refused) {
+            boolean isOfLostEnd = rule.isOwn(point) && !rule.diverges(point) && point.getEventNr() > state.eventNr()
+                    && point.getEventNr() <= scan.durableEventNr();
+            if (!isOfLostEnd && !consent.givesUp(rule, point)) {
+                throw PairStamps.refusal(state, refused);
+            }
+        }
         scan.newest().ifPresent(newest -> report.setAsOfSeconds(newest.written().getEpochSecond()));
         if (!refused.isEmpty()) {
-            report.addGivenUp(new HistoryText(HistoryRule.of(state)).others(refused));
+            report.addGivenUp(new HistoryText(rule).others(refused));
         }
         report.setLossAccepted(incomplete || !refused.isEmpty());
         return state;

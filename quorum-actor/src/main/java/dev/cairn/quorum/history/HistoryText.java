@@ -25,9 +25,21 @@ public record HistoryText(HistoryRule rule) {
     /// The histories of the points, each as of its furthest point.
     public String others(List<JournalPoint> points) {
         return points.stream().collect(Collectors.groupingBy(rule::name, TreeMap::new, Collectors.toList())).entrySet().stream()
-                .map(side -> (rule.isInLineage(side.getValue().getFirst()) ? "a later state of " : "") + describe(side.getKey(),
+                .map(side -> relation(side.getValue()) + describe(side.getKey(),
                         Collections.max(side.getValue(), Comparator.comparingLong(JournalPoint::getEventNr)),
                         side.getValue().stream().map(JournalPoint::getPath).toList())).collect(Collectors.joining(" and "));
+    }
+
+    private String relation(List<JournalPoint> side) {
+        if (!rule.isInLineage(side.getFirst())) {
+            return "";
+        }
+        return areAhead(side) ? "a later state of " : "another state of ";
+    }
+
+    /// Whether these points of the lineage continue the journal.
+    public boolean areAhead(List<JournalPoint> points) {
+        return points.stream().noneMatch(point -> rule.diverges(point) || rule.contains(point));
     }
 
     /// Both sides, as one sentence without its full stop.

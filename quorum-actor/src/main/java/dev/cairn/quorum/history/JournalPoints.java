@@ -17,19 +17,24 @@ public final class JournalPoints {
 
     public static JournalSummary.Builder summary(ServerState state) {
         return JournalSummary.newBuilder().setFsid(state.geometry().getFsid()).addAllLineage(state.geometry().getLineageList())
-                .setEnd(stamp(state)).addAllDevices(state.chunks().devices());
+                .setEnd(stamp(state)).addAllDevices(state.chunks().devices()).addAllEpochs(state.epochs().list());
     }
 
     /// For the devices of a pair. The cost does not grow with the volume.
     public static JournalPoint stamp(ServerState state) {
-        var point = JournalPoint.newBuilder().setSource(JournalPoint.Source.STAMP).setEventNr(state.eventNr())
+        return stamp(state, state.eventNr());
+    }
+
+    public static JournalPoint stamp(ServerState state, long eventNr) {
+        var point = JournalPoint.newBuilder().setSource(JournalPoint.Source.STAMP).setEventNr(eventNr)
                 .setFiles(state.totals().inodes()).setChangedUnixSeconds(state.changedUnixSeconds());
+        state.epochs().at(eventNr).ifPresent(point::addEpochs);
         var lineage = state.geometry().getLineageList();
         return (lineage.isEmpty() ? point : point.setHistory(lineage.getLast())).build();
     }
 
     public static JournalPoint stamp(ServerState state, VolumeDevice disk) {
-        return stamp(state).toBuilder().setDisk(disk.getUuid()).setDiskUseCount(disk.getUseCount())
+        return stamp(state).toBuilder().setDisk(disk.getUuid()).setDiskUseCount(disk.getUseCount()).setDiskOpening(disk.getOpening())
                 .setDiskGeneration(disk.getGeneration()).setDiskSinceVersion(disk.getSinceVersion()).build();
     }
 
@@ -39,7 +44,8 @@ public final class JournalPoints {
     public static JournalPoint of(ServerState state, ByteString disk) {
         var recorded = state.chunks().devices().stream().filter(device -> !disk.isEmpty() && device.getUuid().equals(disk)).findFirst();
         return recorded.map(device -> stamp(state, device)).orElseGet(() -> stamp(state)).toBuilder()
-                .setSource(JournalPoint.Source.JOURNAL).setDisk(disk).setContents(contents(state)).build();
+                .setSource(JournalPoint.Source.JOURNAL).setDisk(disk).setContents(contents(state))
+                .clearEpochs().addAllEpochs(state.epochs().list()).build();
     }
 
     /// Version 0.4 has stored such digests, so the formula is part of the format.

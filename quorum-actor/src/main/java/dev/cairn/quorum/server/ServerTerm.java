@@ -18,6 +18,7 @@ import dev.cairn.quorum.server.persistence.TermJournal;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
+import java.security.SecureRandom;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -249,7 +250,8 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
 
     private Effect<ServerEvent, ServerState> startTerm(ServerState state) {
         adopted = null;
-        core = new ServerCore(state, ServerSettings.DEFAULT, settings.devices()::capacity, System::currentTimeMillis);
+        core = new ServerCore(state, ServerSettings.DEFAULT, settings.devices()::capacity, System::currentTimeMillis,
+                () -> new SecureRandom().nextLong() | 1);
         var started = core.startTerm(settings.geometry(), settings.slot(), System.nanoTime());
         var decision = journal.outlivesDirectMounts() ? started.then(core.directMountsEnded()) : started;
         core.leasesOlderBy(lease.sinceFormerAnswers());

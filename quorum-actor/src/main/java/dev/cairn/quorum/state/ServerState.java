@@ -45,6 +45,7 @@ public final class ServerState {
     private long nextInodeGroup = 1;
     private final Totals totals = new Totals();
     private long totalsMended;
+    private Epochs epochs = new Epochs(List.of());
     private long clockSeconds;
     private long changedUnixSeconds;
     private final LimitTable limits = new LimitTable(totals);
@@ -114,6 +115,7 @@ public final class ServerState {
                     "event %d is of a kind that this version does not know".formatted(event.getNr()));
         }
         if (event.hasParking()) parking = event.getParking();
+        epochs = epochs.after(event);
         eventNr = event.getNr();
     }
 
@@ -238,7 +240,7 @@ public final class ServerState {
         var snapshot = ServerSnapshot.newBuilder().setEventNr(eventNr).setTerm(term).setSlot(slot).setSeqEnd(seqEnd)
                 .setNextInodeGroup(nextInodeGroup).addAllTotals(totals.messages()).setTotalsMended(totalsMended)
                 .addAllLimits(limits.messages()).setLimitsSet(limits.setBy()).setClockSeconds(clockSeconds).setManifest(runs.manifest())
-                .setChangedUnixSeconds(changedUnixSeconds)
+                .setChangedUnixSeconds(changedUnixSeconds).addAllEpochs(epochs.list())
                 .addAllTasks(tasks.values()).setNextJobId(nextJobId).addAllRoundRunIds(round).addAllSlotNodes(slotNodes.values());
         if (geometry != null)
             snapshot.setGeometry(geometry).setMetadataAvail(pools.metadataAvail().encoded())
@@ -263,6 +265,7 @@ public final class ServerState {
         var state = new ServerState();
         state.eventNr = snapshot.getEventNr();
         state.parking = snapshot.getParking();
+        state.epochs = new Epochs(snapshot.getEpochsList());
         state.term = snapshot.getTerm();
         state.slot = snapshot.getSlot();
         state.seqEnd = snapshot.getSeqEnd();
@@ -317,6 +320,10 @@ public final class ServerState {
 
     public long eventNr() {
         return eventNr;
+    }
+
+    public Epochs epochs() {
+        return epochs;
     }
 
     public VolumeGeometry geometry() {

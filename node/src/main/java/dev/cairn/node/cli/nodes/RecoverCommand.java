@@ -117,6 +117,11 @@ final class RecoverCommand extends StateCommand.Printing {
             var found = "this machine has %s of volume %s up to event %d, as it was at %s%s".formatted(choice.describe(),
                     disks.label().fsidText(), choice.chosen().state().eventNr(), disks.asOf(),
                     outdated.map(why -> ", but " + why).orElse(""));
+            if (!choice.namesNeeded().isEmpty()) {
+                throw new CommandFailure(found + "; nothing has been changed. Look for that state's journal on the other disks and "
+                        + "machines. To lose its changes, repeat this command with --accept-loss --give-up "
+                        + String.join(" --give-up ", choice.namesNeeded()));
+            }
             if (!acceptLoss && choice.needsAcceptedLoss()) {
                 var absent = disks.absent().isEmpty() ? "" : ", and " + String.join(", ", disks.absent()) + " may have a later state";
                 throw new CommandFailure(found + absent + "; nothing has been changed. Run this command on each machine that is left, "

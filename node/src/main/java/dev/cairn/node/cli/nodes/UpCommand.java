@@ -64,7 +64,7 @@ final class UpCommand extends StateCommand {
     @Option(names = "--witness", description = "With --join: take a quorum slot, and keep no copies.")
     boolean witness;
 
-    @Option(names = "--accept-loss", description = "With --listen: take disks although they have changes that a recovery has missed.")
+    @Option(names = "--accept-loss", description = "With --listen: take disks although a recovery has missed their last seconds.")
     boolean acceptLoss;
 
     @Option(names = "--give-up", paramLabel = "NAME",

@@ -54,6 +54,7 @@ public final class ServerCore {
     private final MergeDesk merges;
     private final StateReading reading;
     private final ServerClock clock;
+    private final EpochSchedule epochs;
     private final LeaseDesk leases;
     private final NodeTable nodes;
     private final ConfirmationDesk confirmations;
@@ -75,7 +76,14 @@ public final class ServerCore {
     /// @param capacity  how large the devices are, in blocks, at the moment it is asked: only when somebody wants them larger
     /// @param timeOfDay in milliseconds since 1970
     public ServerCore(ServerState state, ServerSettings settings, Supplier<VolumeGeometry> capacity, LongSupplier timeOfDay) {
+        this(state, settings, capacity, timeOfDay, () -> 0);
+    }
+
+    /// @param epochIds random; 0 for a journal of which no copy can exist
+    public ServerCore(ServerState state, ServerSettings settings, Supplier<VolumeGeometry> capacity, LongSupplier timeOfDay,
+            LongSupplier epochIds) {
         this.state = state;
+        epochs = new EpochSchedule(timeOfDay, epochIds);
         draft = new DecisionDraft(state);
         var validator = new RequestValidator(state);
         manifest = new ManifestNews(state);
@@ -115,6 +123,7 @@ public final class ServerCore {
         else if (!size.mayBe(geometry))
             throw new IllegalStateException("the journal is of a volume with\n%s, but the devices' labels say\n%s"
                     .formatted(state.geometry(), geometry));
+        epochs.begin(draft);
         draft.emit(ServerEvent.newBuilder().setTermStarted(
                 ServerEvent.TermStarted.newBuilder().setTerm(state.term() + 1).setSlot(slot)));
         formats.startTerm(draft, geometry);
@@ -293,6 +302,7 @@ public final class ServerCore {
 
     /// Every [ServerSettings#tick]: ends leases, repeats revokes, offers merge jobs.
     public Decision tick(long nowNanos) {
+        epochs.tick(draft);
         nodes.tick();
         leases.tick(draft, nowNanos, () -> needed(nowNanos));
         if (nowNanos - lastPushes > PUSH_AGAIN_NANOS) {

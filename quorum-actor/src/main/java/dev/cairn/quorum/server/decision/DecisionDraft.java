@@ -36,6 +36,7 @@ public final class DecisionDraft {
     private final List<ServerMessage> sends = new ArrayList<>();
     private long eventBytes;
     private long nextSeq;
+    private long nextEpochId;
 
     public DecisionDraft(ServerState state) {
         this.state = state;
@@ -52,8 +53,14 @@ public final class DecisionDraft {
         return decision;
     }
 
+    /// The next event begins an epoch.
+    public void beginEpoch(long id) {
+        nextEpochId = id;
+    }
+
     public void emit(ServerEvent.Builder event) {
-        var numbered = event.setNr(state.eventNr() + 1).build();
+        var numbered = event.setNr(state.eventNr() + 1).setEpochId(nextEpochId).build();
+        nextEpochId = 0;
         state.apply(numbered);
         events.add(numbered);
         eventBytes += numbered.getSerializedSize();

@@ -28,7 +28,8 @@ public record DiskEvidence(ByteString uuid, String path, DiskStamp stamp, Option
     /// For the rule of histories. A replica from before the stamp's history was judged when the disk got that stamp.
     public List<JournalPoint> points() {
         var stamped = stamp.point().map(JournalPoint::toBuilder)
-                .orElseGet(() -> JournalPoint.newBuilder().setSource(JournalPoint.Source.UNSTAMPED).setDiskGeneration(stamp.generation()));
+                .orElseGet(() -> JournalPoint.newBuilder().setSource(JournalPoint.Source.UNSTAMPED).setDiskGeneration(stamp.generation()))
+                .setStoredGeneration(stamp.generation());
         var replicated = replica.map(found -> found.point(uuid).toBuilder())
                 .filter(point -> !stamped.getHistory().getAncestorsList().contains(point.getHistory().getId()));
         return Stream.concat(Stream.of(stamped), replicated.stream()).map(point -> point.setDisk(uuid).setPath(path).build()).toList();

@@ -5,6 +5,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.quorum.journal.SlowFlushes;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
@@ -21,6 +22,8 @@ public final class JournalDevices implements JournalStore {
     private final IntSupplier slotCount;
     private final AtomicLong terms = new AtomicLong();
     final SlowFlushes flushes = new SlowFlushes();
+    /// The data device is getting a stamp, which must not land behind a later one.
+    final AtomicBoolean stamping = new AtomicBoolean();
     private volatile boolean served;
     private volatile boolean failing;
 

@@ -1,7 +1,9 @@
 package dev.cairn.quorum.server.persistence;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.DiskStamp;
 import dev.cairn.block.Formats;
+import dev.cairn.block.Threads;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.journal.JournalNotes;
@@ -19,6 +21,7 @@ abstract sealed class PairJournal implements TermJournal permits ExclusiveJourna
     private static final long IDLE_TICKS = Duration.ofSeconds(2).dividedBy(ServerSettings.DEFAULT.tick());
     /// Blocks rot unseen while nobody reads them, so even an idle volume writes its journal anew.
     private static final long RENEW_TICKS = Duration.ofDays(1).dividedBy(ServerSettings.DEFAULT.tick());
+    private static final long STAMP_TICKS = Duration.ofSeconds(5).dividedBy(ServerSettings.DEFAULT.tick());
 
     private interface Step<T> {
         T run() throws DeviceException;
@@ -37,6 +40,8 @@ abstract sealed class PairJournal implements TermJournal permits ExclusiveJourna
     private long markedEventNr;
     private boolean markFails;
     private boolean stampIsDue = true;
+    private boolean hasUnstampedCommit;
+    private long nextStampTick;
 
     PairJournal(JournalDevices node, JournalDevices.OfTerm devices, long fsid, boolean shared) {
         this.node = node;
@@ -112,7 +117,14 @@ abstract sealed class PairJournal implements TermJournal permits ExclusiveJourna
     /// so the server goes on without it.
     final void mark(ServerState state, List<ServerEvent> batch, boolean tick) {
         long eventNr = journal == null ? state.eventNr() : journal.durableEventNr();
-        // The server must not wait for the data device while mounts work, so only its start and the last farewell are stamped.
+        // The files of several slots can stand in for the metadata device's journal, so there each commit counts.
+        hasUnstampedCommit |= batch.stream().map(ServerEvent::getLogRecorded)
+                .anyMatch(log -> shared ? log.hasRun() : log.getDataAllocatedCount() > 0);
+        if (tick && hasUnstampedCommit && !stampIsDue && ticks >= nextStampTick && node.stamping.compareAndSet(false, true)) {
+            hasUnstampedCommit = false;
+            nextStampTick = ticks + STAMP_TICKS;
+            stampDataInBackground(PairStamps.stamp(state, eventNr));
+        }
         stampIsDue |= state.mounts().isEmpty() && batch.stream().anyMatch(ServerEvent::hasMountGone);
         if (eventNr == markedEventNr || (!tick && (batch.isEmpty() || batch.stream().anyMatch(ServerEvent::hasLogRecorded)))) {
             return;
@@ -121,8 +133,9 @@ abstract sealed class PairJournal implements TermJournal permits ExclusiveJourna
             JournalNotes.writeMark(devices.metadata(), fsid, eventNr);
             markedEventNr = eventNr;
             markFails = false;
-            if (stampIsDue && journal != null) {
+            if (stampIsDue && journal != null && !node.stamping.get()) {
                 stampIsDue = false;
+                hasUnstampedCommit = false;
                 stamps().write(state, eventNr);
             }
         } catch (DeviceException e) {
@@ -131,6 +144,19 @@ abstract sealed class PairJournal implements TermJournal permits ExclusiveJourna
             }
             markFails = true;
         }
+    }
+
+    /// The server must not wait for the data device while mounts work.
+    private void stampDataInBackground(DiskStamp stamp) {
+        Threads.start("cairn-stamp", () -> {
+            try {
+                stamp.write(devices.data(), fsid);
+            } catch (DeviceException | JournalException e) {
+                LOG.warn("the server cannot stamp the data device: {}", e.getMessage());
+            } finally {
+                node.stamping.set(false);
+            }
+        });
     }
 
     private <T> T attempt(Step<T> step) {

@@ -24,9 +24,16 @@ public record PairStamps(BlockDevice metadata, BlockDevice data) {
         if (state.format() < Formats.V4) {
             return List.of();
         }
-        return HistoryRule.of(state).refused(Stream.of(metadata, data)
-                .flatMap(device -> DiskStamp.read(device, state.geometry().getFsid()).point().stream()
-                        .map(point -> point.toBuilder().setPath(device.name()).build())).toList());
+        var rule = HistoryRule.of(state);
+        var onMetadata = read(metadata, state);
+        // From version 0.6 on, the data device has each stamp first. An earlier one is that of an image, or of a drill's original.
+        long dataEventNrMin = onMetadata.filter(point -> point.getEpochsCount() > 0).map(JournalPoint::getEventNr).orElse(0L);
+        return Stream.concat(onMetadata.stream(), read(data, state).stream())
+                .filter(point -> !rule.contains(point) || point.getEventNr() < dataEventNrMin).toList();
+    }
+
+    private static Optional<JournalPoint> read(BlockDevice device, ServerState state) {
+        return DiskStamp.read(device, state.geometry().getFsid()).point().map(point -> point.toBuilder().setPath(device.name()).build());
     }
 
     /// Returns the state if the rule of histories lets it have the devices.
@@ -35,18 +42,27 @@ public record PairStamps(BlockDevice metadata, BlockDevice data) {
         if (refused.isEmpty()) {
             return state;
         }
+        throw refusal(state, refused);
+    }
+
+    public static JournalException refusal(ServerState state, List<JournalPoint> refused) {
         var text = new HistoryText(HistoryRule.of(state));
-        throw new JournalException.Incomplete(text.conflict("the journal", refused) + ". Use the two devices that were last used together, "
+        return new JournalException.Incomplete(text.conflict("the journal", refused) + ". Use the two devices that were last used together, "
                 + "and an empty state directory. To lose what the journal lacks, add %s to 'cairn recover META DATA'"
                         .formatted(text.giveUp(refused)));
     }
 
-    /// Does not flush the devices.
+    /// Does not flush the metadata device.
     ///
     /// @param eventNr up to which the metadata device has the journal durably
     void write(ServerState state, long eventNr) throws DeviceException {
-        var stamp = new DiskStamp(0, Optional.of(JournalPoints.stamp(state).toBuilder().setEventNr(eventNr).build()));
-        stamp.write(metadata, state.geometry().getFsid());
+        var stamp = stamp(state, eventNr);
         stamp.write(data, state.geometry().getFsid());
+        data.flush();
+        stamp.write(metadata, state.geometry().getFsid());
+    }
+
+    static DiskStamp stamp(ServerState state, long eventNr) {
+        return new DiskStamp(0, Optional.of(JournalPoints.stamp(state, eventNr)));
     }
 }

@@ -141,7 +141,6 @@ public final class RecordedState {
         JournalNotes.writeMark(metadata, fsid, next.eventNr());
         new PairStamps(metadata, data).write(next, next.eventNr());
         metadata.flush();
-        data.flush();
     }
 
     /// The step of an upgrade to format 4 before the labels change. It writes only to free blocks and to notes that older formats do

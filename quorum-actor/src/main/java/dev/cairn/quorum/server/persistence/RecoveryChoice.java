@@ -9,7 +9,6 @@ import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.history.HistoryText;
 import dev.cairn.quorum.history.NewHistory;
 import dev.cairn.quorum.state.ServerState;
-import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -28,8 +27,6 @@ import org.jspecify.annotations.NullMarked;
 public final class RecoveryChoice {
     /// More events than one batch has, and fewer than a recovery skips.
     private static final long BATCH_EVENTS_MAX = 1 << 16;
-    /// A replica lags by ten seconds at most, and the clocks of two machines may differ.
-    private static final Duration LAG_MAX = Duration.ofSeconds(30);
 
     private record Candidate(StoredReplica replica, JournalPoint point, HistoryRule rule) {
         Candidate(StoredReplica replica, ByteString disk) {
@@ -68,7 +65,8 @@ public final class RecoveryChoice {
         this.givenUp = givenUp;
         points = DiskEvidence.points(disks);
         disks.forEach(disk -> disk.replica().ifPresent(replica -> consider(new Candidate(replica, disk.uuid()))));
-        slot.ifPresent(replica -> consider(new Candidate(replica, ByteString.EMPTY)));
+        slot.map(replica -> new Candidate(replica, ByteString.EMPTY))
+                .filter(candidate -> heads.isEmpty() || candidate.rule.unbacked(points).isEmpty()).ifPresent(this::consider);
     }
 
     /// The state with which an only slot goes on at a new address. A backup of its journal that is only seconds old passes the rule,
@@ -97,8 +95,22 @@ public final class RecoveryChoice {
         return head.rule.name() + (split ? "-" + (heads.indexOf(head) + 1) + "-" + head.point.getEventNr() : "");
     }
 
+    /// With nothing to choose, the history's name means only what the disks have beyond its journal.
+    private boolean isOnlyHistory() {
+        return heads.size() == 1 && points.stream().allMatch(heads.getFirst().rule::isInLineage);
+    }
+
+    /// The name that gives up what a disk has beyond the chosen state, and keeps that state.
+    private String nameBeyond(JournalPoint point) {
+        return best().rule.name(point) + (best().rule.isOwn(point) && !isOnlyHistory() ? "-rest" : "");
+    }
+
     private List<Candidate> kept() {
-        return heads.stream().filter(head -> !givenUp.contains(name(head))).toList();
+        return heads.stream().filter(head -> !isDropped(head)).toList();
+    }
+
+    private boolean isDropped(Candidate head) {
+        return givenUp.contains(name(head)) && !isOnlyHistory();
     }
 
     private Candidate best() {
@@ -111,8 +123,8 @@ public final class RecoveryChoice {
     }
 
     private boolean isGivenUp(JournalPoint point) {
-        return givenUp.contains(best().rule.name(point))
-                || heads.stream().anyMatch(head -> givenUp.contains(name(head)) && head.rule.contains(point));
+        return givenUp.contains(nameBeyond(point))
+                || heads.stream().anyMatch(head -> isDropped(head) && head.rule.contains(point));
     }
 
     /// The disks that are further than any state which can be read.
@@ -146,8 +158,8 @@ public final class RecoveryChoice {
 
     /// The histories that are given up, for an operator.
     public List<String> losses() {
-        var strangers = points.stream().filter(point -> isGivenUp(point) && heads.stream().noneMatch(head -> head.rule.isInLineage(point)));
-        return Stream.concat(heads.stream().filter(head -> givenUp.contains(name(head))).map(this::describe),
+        var strangers = points.stream().filter(point -> isGivenUp(point) && heads.stream().noneMatch(head -> head.rule.contains(point)));
+        return Stream.concat(heads.stream().filter(this::isDropped).map(this::describe),
                 Stream.of(new HistoryText(best().rule).others(strangers.toList()))).filter(text -> !text.isEmpty()).toList();
     }
 
@@ -175,7 +187,12 @@ public final class RecoveryChoice {
         return chosen().state().chunks().devices().stream().flatMap(device -> disk(device).map(DiskEvidence::stamp)
                         .filter(stamp -> stamp.point().isEmpty() && stamp.generation() > device.getGeneration()).stream())
                 .map(DiskStamp::generation).max(Long::compare).map(Instant::ofEpochSecond)
-                .filter(chosen().written().plus(LAG_MAX)::isBefore).map(time -> "the disks were written until " + time);
+                .filter(chosen().written().plus(HistoryRule.LAG_MAX)::isBefore).map(time -> "the disks were written until " + time);
+    }
+
+    /// The names that the operator has to give up as well, because the disks have more than the journal's lag explains.
+    public List<String> namesNeeded() {
+        return beyondJournals().filter(point -> !best().rule.isWithinLag(point)).map(this::nameBeyond).distinct().toList();
     }
 
     public boolean needsAcceptedLoss() {
@@ -197,8 +214,11 @@ public final class RecoveryChoice {
         for (var device : chosen().state().chunks().devices()) {
             var next = device.toBuilder();
             if (isLocal.test(device.getUuid())) {
-                next.setNodeId(nodeId).clearRecoveredAt()
-                        .setGeneration(Math.max(device.getGeneration(), disk(device).orElseThrow().stamp().generation()));
+                var disk = disk(device).orElseThrow();
+                next.setNodeId(nodeId).clearRecoveredAt();
+                if (disk.points().stream().noneMatch(point -> best().rule.isInLineage(point) && best().rule.diverges(point))) {
+                    next.setGeneration(Math.max(device.getGeneration(), disk.stamp().generation()));
+                }
             } else if (disk(device).isEmpty() && !device.hasRecoveredAt()) {
                 next.setRecoveredAt(fork);
             }

@@ -181,10 +181,7 @@ public final class DeviceDesk {
         var wanted = GatesWanted.newBuilder();
         for (var heard : report.getDevicesList()) {
             known(heard.getDevice()).ifPresent(device -> {
-                if (heard.getDevice().getOpening() != device.getOpening()
-                        && !HistoryRule.of(state).refused(heard.getPointsList()).isEmpty()) {
-                    refuse(draft, device);
-                    wanted.addGatesBuilder().setUuid(device.getUuid()).setNr(device.getNr()).setRefused(true);
+                if (heard.getDevice().getOpening() != device.getOpening() && !admits(draft, device, heard, wanted)) {
                     return;
                 }
                 follow(draft, device, heard);
@@ -203,8 +200,25 @@ public final class DeviceDesk {
         return wanted.build();
     }
 
-    private void refuse(DecisionDraft draft, VolumeDevice device) {
-        var why = "it has changes that the journal lacks";
+    private boolean admits(DecisionDraft draft, VolumeDevice device, DevicesHeard.Device heard, GatesWanted.Builder wanted) {
+        var rule = HistoryRule.of(state);
+        // A node before version 0.6 leaves the generation out.
+        var points = heard.getPointsList().stream()
+                .map(point -> point.toBuilder().setStoredGeneration(heard.getDevice().getGeneration()).build()).toList();
+        if (!rule.refused(points).isEmpty()) {
+            keepOut(draft, device, "it has changes that the journal lacks");
+            wanted.addGatesBuilder().setUuid(device.getUuid()).setNr(device.getNr()).setRefused(true);
+            return false;
+        }
+        if (points.stream().anyMatch(rule::isStale)
+                && ownedAndIn().stream().noneMatch(other -> other.getNr() != device.getNr() && watch(other).gateVersion > 0)) {
+            keepOut(draft, device, "it is from another time than the journal, and no disk that is up to date is in");
+            return false;
+        }
+        return true;
+    }
+
+    private void keepOut(DecisionDraft draft, VolumeDevice device, String why) {
         if (!why.equals(device.getWhyOut())) {
             putOut(draft, device.toBuilder(), why);
         }

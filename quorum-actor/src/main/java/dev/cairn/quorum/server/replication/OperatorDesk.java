@@ -67,6 +67,9 @@ public final class OperatorDesk {
             var outcome = changes ? change(draft, order) : CopiesReport.getDefaultInstance();
             var report = protection.report(order.getWantsUsage()).setJournal(JournalPoints.summary(state).clearDevices())
                     .mergeFrom(outcome);
+            if (!order.getWantsEpochs()) {
+                report.getJournalBuilder().clearEpochs();
+            }
             if (order.getWantsMap()) {
                 report.setMap(maps.map().toMessage());
             }

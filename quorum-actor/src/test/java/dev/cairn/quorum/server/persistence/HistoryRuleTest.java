@@ -8,6 +8,7 @@ import dev.cairn.block.DiskStamp;
 import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.JournalPoint;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.proto.VolumeHistory;
@@ -15,6 +16,7 @@ import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.history.JournalPoints;
 import dev.cairn.quorum.history.NewHistory;
 import dev.cairn.quorum.journal.JournalArea;
+import dev.cairn.quorum.state.Epochs;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Instant;
 import java.util.List;
@@ -25,6 +27,7 @@ import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /// The operator's mistakes, one by one, on three machines with two disks each. The first disk of a machine has its replica.
@@ -37,6 +40,8 @@ class HistoryRuleTest {
     private final Map<String, SimulatedDevice> disks = new TreeMap<>();
     private long histories;
     private boolean version04;
+    private boolean version05;
+    private long epochs;
 
     private static Stream<String> each(String names) {
         return Stream.of(names.split(" ", -1));
@@ -53,6 +58,9 @@ class HistoryRuleTest {
     /// Starts the volume with some disks, commits, and stops it.
     private ServerState run(ServerState before, String names, int commits) throws DeviceException {
         var next = before.snapshot().toBuilder().setEventNr(before.eventNr() + 10 + commits).setTerm(before.term() + 1);
+        if (!version04 && !version05) {
+            next.addEpochsBuilder().setId(++epochs).setFirstEventNr(before.eventNr() + 1);
+        }
         next.getManifestBuilder().setVersion(before.manifest().getVersion() + commits);
         next.getChunkMapBuilder().getDevicesBuilderList().stream().filter(device -> names.contains(device.getPath()))
                 .forEach(device -> device.setOpening(1).clearRecoveredAt().setGeneration(device.getGeneration() + 1)
@@ -63,7 +71,7 @@ class HistoryRuleTest {
             new DiskStamp(device.getGeneration(), Optional.of(JournalPoints.stamp(state, device)).filter(_ -> !version04))
                     .write(disk, FSID);
             if (device.getPath().endsWith("1")) {
-                AREA.begin(disk, FSID, state.eventNr(), state.snapshot().toByteString());
+                AREA.begin(disk, FSID, state.eventNr(), state.snapshot().toByteString()).append(state.eventNr(), ByteString.EMPTY);
             }
         }
         return state;
@@ -180,6 +188,115 @@ class HistoryRuleTest {
         run(create(), "a2 b1", 1);
         assertThat(choice("a1 a2").outdated().orElseThrow()).contains("on a2");
         assertThat(choice(ALL).outdated()).isEmpty();
+    }
+
+    /// Runs a state on copies of the disks, which are thrown away.
+    private ServerState drill(ServerState backup, int starts, int commits) throws DeviceException {
+        var real = Map.copyOf(disks);
+        disks.replaceAll((name, _) -> SimulatedDevice.create(name, 4096, DISK_BYTES / 4096));
+        var state = backup;
+        for (int i = 0; i < starts; i++) {
+            state = run(state, ALL, commits);
+        }
+        disks.putAll(real);
+        return state;
+    }
+
+    private static ServerState afterTerms(ServerState before, int terms, long epochId) {
+        var state = ServerState.restore(before.snapshot());
+        for (int i = 0; i < terms; i++) {
+            state.apply(ServerEvent.newBuilder().setNr(state.eventNr() + 1).setEpochId(epochId)
+                    .setTermStarted(ServerEvent.TermStarted.newBuilder().setTerm(state.term() + 1)).build());
+        }
+        return state;
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1, 50, false", "3, 0, false", "3, 100, false", "3, 0, true", "3, 100, true"})
+    void aDrillNeverTakesTheRealDisks(int starts, int commits, boolean realIsOf05) throws DeviceException {
+        version05 = realIsOf05;
+        var backup = create();
+        var real = run(backup, ALL, 50);
+        version05 = false;
+        var drill = drill(backup, starts, commits);
+
+        assertThat(refused(drill, ALL)).hasSize(6);
+        assertThat(joins(drill, "a2", true)).isFalse();
+        assertThat(joins(nextHistory().begin(drill, drill), "a1 a2", true)).isFalse();
+        assertThat(chosenBeside(drill).snapshot()).isEqualTo(real.snapshot());
+        assertThat(refused(real, ALL)).isEmpty();
+        assertThat(joins(drill, "a1 a2", false, "000000f5")).isTrue();
+    }
+
+    private ServerState chosenBeside(ServerState slot) {
+        var choice = new RecoveryChoice(read(ALL), Optional.of(new StoredReplica(slot, Instant.EPOCH, false)), Set.of());
+        assertThat(choice.rivals()).isEmpty();
+        return choice.chosen().state();
+    }
+
+    /// Neither do epochs tell two virtual machines apart that have resumed from the same memory.
+    @Test
+    void aJournalThatNoDiskBacksIsRefusedWithoutEpochs() throws DeviceException {
+        version05 = true;
+        var backup = create();
+        var real = run(backup, ALL, 1);
+        var drill = drill(backup, 3, 1);
+
+        assertThat(HistoryRule.of(drill).refusedAtStart(DiskEvidence.points(read(ALL)))).hasSize(6);
+        assertThat(chosenBeside(drill).snapshot()).isEqualTo(real.snapshot());
+    }
+
+    @Test
+    void anOldImageIsTakenWhileTheJournalKnowsItsEpoch() throws DeviceException {
+        var later = run(drill(create(), 2, 1), "a1 b1 b2 c1 c2", 1);
+
+        assertThat(HistoryRule.of(later).refusedAtStart(DiskEvidence.points(read(ALL)))).isEmpty();
+        assertThat(refused(afterTerms(later, Epochs.KEPT, 99), ALL)).containsExactly("a2");
+    }
+
+    @Test
+    void serversOfVersion05MayTakeTurnsWithNewerOnes() throws DeviceException {
+        var old = afterTerms(create(), 1, 0);
+        version05 = true;
+        var itsSnapshot = run(ServerState.restore(old.snapshot().toBuilder().clearEpochs().build()), "a1 a2", 1);
+        var replayed = ServerState.restore(itsSnapshot.snapshot().toBuilder().addAllEpochs(old.epochs().list()).build());
+
+        assertThat(refused(afterTerms(itsSnapshot, 1, 99), ALL)).isEmpty();
+        assertThat(refused(afterTerms(replayed, 1, 99), ALL)).isEmpty();
+    }
+
+    @Test
+    void aLossBeyondTheJournalsLagNeedsItsName() throws DeviceException {
+        var state = run(create(), "b1 b2", 1);
+        // Each run is a second.
+        for (int i = 0; i <= HistoryRule.LAG_MAX.toSeconds(); i++) {
+            state = run(state, "c2", 1);
+        }
+        assertThat(choice("a1 b2").namesNeeded()).isEmpty();
+        assertThat(choice("a1 c2").namesNeeded()).containsExactly("000000f5");
+        assertThat(choice("a1 c2", "000000f5").namesNeeded()).isEmpty();
+        assertThat(choice("a1 c2", "000000f5").losses()).singleElement().asString().contains("on c2");
+
+        var recovered = recover("a1 a2");
+        assertThat(joins(recovered, "b1 b2", true)).isTrue();
+        assertThat(joins(recovered, "c2", true)).isFalse();
+        assertThat(joins(recovered, "c2", false, "000000f5")).isTrue();
+    }
+
+    @Test
+    void aPairRefusesTheDataDeviceOfAnotherRun() throws DeviceException {
+        var backup = create();
+        var real = new PairStamps(SimulatedDevice.create("meta", 4096, 64), SimulatedDevice.create("data", 4096, 64));
+        var copy = new PairStamps(SimulatedDevice.create("meta copy", 4096, 64), SimulatedDevice.create("data copy", 4096, 64));
+        var drill = afterTerms(backup, 5, 77);
+        copy.write(drill, drill.eventNr());
+
+        for (var state : List.of(backup, afterTerms(backup, 1, 88))) {
+            real.write(state, state.eventNr());
+            assertThat(real.refusedBy(afterTerms(state, 2, 99))).isEmpty();
+            assertThat(new PairStamps(copy.metadata(), real.data()).refusedBy(drill)).hasSize(1);
+        }
+        assertThat(real.refusedBy(drill)).as("with the files of a drill's slots").hasSize(2);
     }
 
     @Test
