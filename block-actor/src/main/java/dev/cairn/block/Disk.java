@@ -10,6 +10,7 @@ import java.nio.file.Path;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.UUID;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -18,6 +19,8 @@ import org.slf4j.LoggerFactory;
 public final class Disk implements AutoCloseable {
     /// Copies of chunks begin behind the label.
     public static final long FIRST_BYTE = LabelArea.BYTES;
+    /// A blank disk keeps its first MiB free of copies, because that is what partitioners and slips of dd overwrite.
+    public static final long GUARD_BYTES = 1 << 20;
     public static final long BYTES_MIN = 128L << 20;
     /// A read of this size belongs to a stream, for which the mount reads ahead.
     public static final int STREAM_READ_BYTES = 256 << 10;
@@ -27,6 +30,8 @@ public final class Disk implements AutoCloseable {
     private final LocalDevice file;
     private final long fsid;
     private volatile Optional<JournalPoint> point = Optional.empty();
+    /// Where the [FarLabel] is kept up to date; 0 for nowhere. Guarded by this.
+    private long farLabelByte;
 
     private Disk(LocalDevice file, long fsid) {
         this.file = file;
@@ -50,7 +55,16 @@ public final class Disk implements AutoCloseable {
 
     /// Empty unless the path leads to a disk of some cluster, which may be in use.
     public static Optional<DeviceLabel> labelAt(Path path) {
-        return DiskSearch.read(path).filter(DeviceLabel::owned);
+        return DiskSearch.read(path).or(() -> farLabelAt(path)).filter(DeviceLabel::owned);
+    }
+
+    private static Optional<DeviceLabel> farLabelAt(Path path) {
+        try (var device = LocalDevice.open(path, LocalDevice.Mode.READ_ONLY, DeviceLabel.DATA_BLOCK_BYTES)) {
+            return FarLabel.of(device).read();
+        } catch (DeviceException e) {
+            LOG.debug("the end of a device cannot be searched for a label: {}", e.getMessage());
+            return Optional.empty();
+        }
     }
 
     public static boolean areSame(Path one, Path other) {
@@ -73,6 +87,9 @@ public final class Disk implements AutoCloseable {
     ///
     /// @throws DeviceException if the disk holds anything else, or is too small
     public Optional<Part> identify() throws DeviceException {
+        if (survivingLabel().isPresent()) {
+            return Optional.of(part());
+        }
         boolean labelled = LabelArea.present(file);
         var foreign = labelled ? Signatures.findBesideLabel(file) : Signatures.find(file);
         if (foreign.isPresent()) {
@@ -90,7 +107,7 @@ public final class Disk implements AutoCloseable {
 
     /// Says which disk of the volume this is. One sound copy of the label is enough, whatever else the disk holds.
     public Part part() throws DeviceException {
-        var label = LabelArea.read(file);
+        var label = readLabel();
         if (label.fsid() != fsid || !label.owned()) {
             throw ofAnotherVolume(label);
         }
@@ -101,9 +118,99 @@ public final class Disk implements AutoCloseable {
         return label.data();
     }
 
+    /// Whether no label at the disk's start can be read.
+    public boolean hasLostLabel() {
+        return LabelArea.isLost(file);
+    }
+
+    /// To another volume, a disk with zeros at its start is blank: that is how an operator frees it.
+    private Optional<DeviceLabel> survivingLabel() {
+        return hasLostLabel() ? FarLabel.of(file).read().filter(label -> label.fsid() == fsid) : Optional.empty();
+    }
+
+    private DeviceLabel readLabel() throws DeviceException {
+        var far = survivingLabel();
+        if (far.isEmpty() && hasLostLabel()) {
+            throw new DeviceException(file.name() + ": carries no Cairn label that can be read; check the path. If it is right and the "
+                    + "disk still has its data, stop the node, and rebuild the label with 'cairn recover --state STATE DISK...'");
+        }
+        if (far.isEmpty()) {
+            return LabelArea.read(file);
+        }
+        requireNotReformatted();
+        return far.get();
+    }
+
+    /// For a disk without a label at its start. Most programs that format a disk leave its end as it was.
+    public void requireNotReformatted() throws DeviceException {
+        var foreign = Signatures.findBesideLabel(file);
+        if (foreign.isEmpty()) {
+            foreign = Signatures.findByWipefs(file);
+        }
+        if (foreign.isPresent()) {
+            throw new DeviceException(("%s: carries %s in the place of a Cairn label, and is left alone. If it was formatted by mistake, "
+                    + "clear that with wipefs -a").formatted(file.name(), foreign.get()));
+        }
+    }
+
     /// Writes a damaged copy of the label anew.
     public void repairLabel() throws DeviceException {
         LabelArea.repair(file, LabelArea.read(file));
+        updateFarLabel();
+    }
+
+    /// Copies from the disk's end what its start has lost.
+    public void restoreFromFarLabel() throws DeviceException {
+        restore(readLabel(), DiskStamp.ofDisk(file, fsid));
+    }
+
+    /// For a disk that has lost all its labels, and whose contents have shown which one it is.
+    public void rebuildLabel(DeviceLabel volume, UUID uuid, long bytes, DiskStamp stamp) throws DeviceException {
+        restore(volume.forDisk(new Part(uuid, bytes / file.blockBytes(), file.blockBytes(), Role.DATA.firstUsableBlock())), stamp);
+    }
+
+    /// The label comes last, so an interrupted attempt is repeated.
+    private void restore(DeviceLabel label, DiskStamp stamp) throws DeviceException {
+        stamp.write(file, fsid);
+        file.flush();
+        LabelArea.repair(file, label);
+    }
+
+    /// Makes a disk blank whose start an operator has emptied.
+    public void eraseFarLabel() throws DeviceException {
+        requireBlank();
+        FarLabel.of(file).erase();
+    }
+
+    /// Keeps a [FarLabel] from now on, if the disk ends with the block that the server has named.
+    public synchronized void keepFarLabelAt(long firstByte) throws DeviceException {
+        if (firstByte != farLabelByte) {
+            farLabelByte = firstByte;
+            updateFarLabel();
+        }
+    }
+
+    /// Empty from the moment that the disk has been extended, because chunks will take its former end.
+    private Optional<FarLabel> farLabel() {
+        return Optional.of(FarLabel.of(file)).filter(far -> far.firstByte() == farLabelByte);
+    }
+
+    private synchronized void updateFarLabel() throws DeviceException {
+        var far = farLabel().orElse(null);
+        if (far == null) {
+            return;
+        }
+        var label = LabelArea.read(file);
+        var stamp = DiskStamp.read(file, fsid);
+        if (!stamp.equals(DiskStamp.NONE) && !far.readStamp(fsid).equals(Optional.of(stamp))) {
+            far.write(stamp, fsid);
+        }
+        if (far.fits(label) && !far.read().equals(Optional.of(label))) {
+            // A label without its stamp would pass for a disk of any history.
+            file.flush();
+            far.write(label);
+            file.flush();
+        }
     }
 
     private void requireBlank() throws DeviceException {
@@ -147,13 +254,14 @@ public final class Disk implements AutoCloseable {
         var part = identify().orElse(null);
         if (part == null) {
             part = Part.of(Role.DATA, file.blocks());
+            FarLabel.of(file).erase();
             LabelArea.write(file, volume.forDisk(part));
         }
         return part;
     }
 
     /// Lets calls reach what the device has gained since it was opened, and returns its size in bytes.
-    public long extend() throws DeviceException {
+    public synchronized long extend() throws DeviceException {
         file.grow(Math.max(file.blocks(), file.capacityBlocks()));
         return file.blocks() * file.blockBytes();
     }
@@ -163,6 +271,7 @@ public final class Disk implements AutoCloseable {
         var label = LabelArea.read(file);
         if (label.data().bytes() < bytes) {
             LabelArea.write(file, label.withBlocks(label.metadata().blocks(), bytes / file.blockBytes()));
+            updateFarLabel();
         }
     }
 
@@ -171,6 +280,7 @@ public final class Disk implements AutoCloseable {
         var label = LabelArea.read(file);
         if (label.format() < format) {
             LabelArea.write(file, label.withFormat(format));
+            updateFarLabel();
         }
     }
 
@@ -233,7 +343,14 @@ public final class Disk implements AutoCloseable {
 
     /// Durably.
     public void storeGeneration(long generation) throws DeviceException {
-        new DiskStamp(generation, point).write(file, fsid);
+        var stamp = new DiskStamp(generation, point);
+        stamp.write(file, fsid);
+        synchronized (this) {
+            var far = farLabel();
+            if (far.isPresent()) {
+                far.get().write(stamp, fsid);
+            }
+        }
         file.flush();
     }
 

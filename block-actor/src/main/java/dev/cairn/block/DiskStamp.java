@@ -19,6 +19,7 @@ import org.slf4j.LoggerFactory;
 @NullMarked
 public record DiskStamp(long generation, Optional<JournalPoint> point) {
     static final List<LabelNote> NOTES = List.of(LabelNote.GENERATION, LabelNote.GENERATION_COPY);
+    static final DiskStamp NONE = new DiskStamp(0, Optional.empty());
     private static final Logger LOG = LoggerFactory.getLogger(DiskStamp.class);
 
     /// Whether this range of a device is one of the stamp's notes, and nothing else.
@@ -28,15 +29,21 @@ public record DiskStamp(long generation, Optional<JournalPoint> point) {
 
     /// The newer of the notes that are sound, past the page cache.
     public static DiskStamp read(BlockDevice device, long fsid) {
-        return NOTES.stream().flatMap(note -> read(note, device, fsid).stream())
+        return NOTES.stream().flatMap(note -> readAt(note.byteOffset(), device, fsid).stream())
                 .max(Comparator.comparingLong(DiskStamp::generation)
                         .thenComparingLong(stamp -> stamp.point.map(JournalPoint::getEventNr).orElse(0L)))
-                .orElse(new DiskStamp(0, Optional.empty()));
+                .orElse(NONE);
     }
 
-    private static Optional<DiskStamp> read(LabelNote note, BlockDevice device, long fsid) {
+    /// As [#read] for a [Disk], whose [FarLabel] stands in for lost notes.
+    public static DiskStamp ofDisk(BlockDevice disk, long fsid) {
+        var near = read(disk, fsid);
+        return near.equals(NONE) ? FarLabel.of(disk).readStamp(fsid).orElse(near) : near;
+    }
+
+    static Optional<DiskStamp> readAt(long firstByte, BlockDevice device, long fsid) {
         try {
-            var content = note.read(device, fsid).orElse(null);
+            var content = LabelNote.GENERATION.readAt(firstByte, device, fsid).orElse(null);
             if (content == null) {
                 return Optional.empty();
             }
@@ -56,14 +63,17 @@ public record DiskStamp(long generation, Optional<JournalPoint> point) {
 
     /// Does not flush the device.
     public void write(BlockDevice device, long fsid) throws DeviceException {
+        for (var note : NOTES) {
+            writeAt(note.byteOffset(), device, fsid);
+        }
+    }
+
+    void writeAt(long firstByte, BlockDevice device, long fsid) throws DeviceException {
         var message = point.map(JournalPoint::toByteArray).orElse(new byte[0]);
         var content = LabelNote.content().putLong(generation).putChar((char) message.length);
         if (message.length > content.remaining()) {
             throw new DeviceException("%s: has no room for a stamp of %d bytes".formatted(device.name(), message.length));
         }
-        content.put(message);
-        for (var note : NOTES) {
-            note.write(device, fsid, content);
-        }
+        LabelNote.GENERATION.writeAt(firstByte, device, fsid, content.put(message));
     }
 }

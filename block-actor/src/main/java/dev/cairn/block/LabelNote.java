@@ -39,6 +39,10 @@ public enum LabelNote {
         byteOffset = offsetKiB * 1024;
     }
 
+    long byteOffset() {
+        return byteOffset;
+    }
+
     boolean isExactly(long firstByte, long bytes) {
         return firstByte == byteOffset && bytes == BYTES;
     }
@@ -50,8 +54,12 @@ public enum LabelNote {
 
     /// Reads past the page cache. The result is empty if the volume has no such note, or the note is damaged.
     public Optional<ByteBuffer> read(BlockDevice device, long fsid) throws DeviceException {
+        return readAt(byteOffset, device, fsid);
+    }
+
+    Optional<ByteBuffer> readAt(long firstByte, BlockDevice device, long fsid) throws DeviceException {
         var sector = Arena.ofAuto().allocate(BYTES, BYTES);
-        device.readUncached(byteOffset, sector);
+        device.readUncached(firstByte, sector);
         var bytes = sector.asByteBuffer();
         if (bytes.getLong() != magic || bytes.getLong() != fsid || bytes.getInt(CHECKSUM_AT) != Crc.of(bytes.slice(0, CHECKSUM_AT))) {
             return Optional.empty();
@@ -63,9 +71,13 @@ public enum LabelNote {
     ///
     /// @param content from [#content]
     public void write(BlockDevice device, long fsid, ByteBuffer content) throws DeviceException {
+        writeAt(byteOffset, device, fsid, content);
+    }
+
+    void writeAt(long firstByte, BlockDevice device, long fsid, ByteBuffer content) throws DeviceException {
         var sector = Arena.ofAuto().allocate(BYTES, BYTES);
         var bytes = sector.asByteBuffer().putLong(magic).putLong(fsid).put(content.duplicate().flip());
         bytes.putInt(CHECKSUM_AT, Crc.of(bytes.slice(0, CHECKSUM_AT)));
-        device.write(byteOffset, sector);
+        device.write(firstByte, sector);
     }
 }

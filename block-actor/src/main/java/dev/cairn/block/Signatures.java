@@ -81,8 +81,12 @@ final class Signatures {
     /// As [#find] for a device that is about to be labelled. A former RAID would take the device back at the next boot.
     static Optional<String> findAnywhere(LocalDevice file) throws DeviceException {
         var found = find(file);
+        return found.isPresent() ? found : findByWipefs(file);
+    }
+
+    static Optional<String> findByWipefs(LocalDevice file) throws DeviceException {
         // An MBR that find has passed over has no partitions.
-        return found.isPresent() ? found : Wipefs.list(file.name()).stream().filter(type -> !type.equals("dos")).findFirst()
+        return Wipefs.list(file.name()).stream().filter(type -> !type.equals("dos")).findFirst()
                 .map(type -> "a signature of type " + type);
     }
 

@@ -156,6 +156,7 @@ public final class VolumeFormat {
     }
 
     private static void wipeLabels(LocalDevice file) throws DeviceException {
+        FarLabel.of(file).erase();
         try (var arena = Arena.ofConfined()) {
             var zeros = arena.allocate(LabelArea.PLACE_BYTES, 4096);
             for (int place = 0; place < LabelArea.PLACES; place++)

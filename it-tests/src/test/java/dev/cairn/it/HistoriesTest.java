@@ -2,6 +2,7 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.Disk;
 import dev.cairn.it.OwnedCluster.Machine;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -182,18 +183,55 @@ class HistoriesTest {
     }
 
     @Test
+    void disksOutliveTheLossOfTheirFirstMegabyte() throws IOException {
+        var one = a.disk("one", DISK_BYTES);
+        var two = a.disk("two", DISK_BYTES);
+        a.found("--data", "2+1", "--device", one, "--device", two, "--device", a.disk("three", DISK_BYTES));
+        write(a, "files");
+        down(a);
+        zeroMegabyte(0, one, two);
+        a.up().orFail();
+        has(a, "files");
+        down(a);
+
+        // Disks of version 0.5 have no label at their end. These two have also changed their names.
+        var label = Disk.labelAt(one).orElseThrow();
+        zeroMegabyte(0, one, two);
+        zeroMegabyte((DISK_BYTES >> 20) - 1, one, two);
+        TestVolume.shell("cd '%s' && mv one was && mv two one && mv was two".formatted(a.home)).orFail();
+        assertThat(run(a, "recover", "--dry-run").orFail().out()).contains("would rebuild the label");
+        assertThat(Disk.labelAt(one)).isEmpty();
+        assertThat(run(a, "recover").orFail().out()).contains(one + " has its label again", two + " has its label again");
+        assertThat(Disk.labelAt(two).orElseThrow().data()).isEqualTo(label.data());
+        Scratch.refused(run(a, "recover", a.disk("blank", DISK_BYTES)), "do not show which disk");
+        a.up().orFail();
+        has(a, "files");
+    }
+
+    private static void zeroMegabyte(long nr, Path... disks) {
+        for (var disk : disks) {
+            TestVolume.shell("dd if=/dev/zero of='%s' bs=1M seek=%d count=1 conv=notrunc".formatted(disk, nr)).orFail();
+        }
+    }
+
+    @Test
     void aPairRefusesAMetadataDeviceFromABackup() {
         var backup = a.home.resolve("backup");
         a.up("--meta-size", "64M", "--data-size", "64M").orFail();
         write(a, "early");
-        down(a);
         copy(a.state.metaImage(), backup);
-        a.up().orFail();
-        write(a, "late");
-        down(a);
+        // The term goes on and never ends in order, as on a virtual machine that is reverted.
+        var stamp = "dd if='%s' bs=4K skip=18 count=1 | cksum".formatted(a.state.dataImage());
+        for (int stamps = 0; stamps < 2; stamps++) {
+            var before = TestVolume.shell(stamp).orFail().out();
+            write(a, "late " + stamps);
+            Scratch.await(PATIENCE, "a new stamp", () -> !TestVolume.shell(stamp).orFail().out().equals(before));
+        }
+        a.kill();
 
         copy(backup, a.state.metaImage());
         Scratch.refused(a.up(), "a later state of history", "data.img");
+        Scratch.refused(run(a, "recover", "--accept-loss"), "--give-up");
         var name = run(a, "recover").err().replaceFirst("(?s).*--give-up (\\w+).*", "$1");
         assertThat(run(a, "recover", "--give-up", name, "--dry-run").orFail().out()).contains("would give up");
         assertThat(run(a, "recover", "--give-up", name).orFail().out()).contains("gave up");

@@ -27,7 +27,6 @@ import dev.cairn.proto.VolumeHistory;
 import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.history.NewHistory;
-import dev.cairn.quorum.journal.DeviceLog;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.journal.Ropes;
@@ -114,9 +113,7 @@ public final class ClusterDisks implements DiskSet {
     /// @param besideStrangers another history may run, so that files can be copied into it
     private static ClusterDisks openLocal(StateDirectory home, List<Path> given, LocalDevice.Mode mode, Set<String> givenUp,
             boolean besideStrangers) throws IOException {
-        if (home.nodeAlive()) {
-            throw new IOException("the node still runs; stop it first with 'cairn down --lazy --state STATE'");
-        }
+        requireNoNode(home);
         var label = label(home, given);
         var disks = new ClusterDisks(home, GivenDisks.open(given, label.fsid(), mode), label, givenUp);
         try {
@@ -130,6 +127,12 @@ public final class ClusterDisks implements DiskSet {
         } catch (IOException | RuntimeException e) {
             disks.close();
             throw e;
+        }
+    }
+
+    static void requireNoNode(StateDirectory home) throws IOException {
+        if (home.nodeAlive()) {
+            throw new IOException("the node still runs; stop it first with 'cairn down --lazy --state STATE'");
         }
     }
 
@@ -333,9 +336,9 @@ public final class ClusterDisks implements DiskSet {
         evidence.clear();
         slot = Optional.of(new StoredReplica(first, Instant.now(), false));
         choose();
-        long imagePairs = DeviceLog.pairsFor(first.snapshot().getSerializedSize());
+        int imageBytes = first.snapshot().getSerializedSize();
         writeReplicas(first, recorded().filter(device -> isReached(device) && device.getJournalReady()
-                && JournalArea.of(device).quarterBlocks() >= imagePairs).toList());
+                && JournalArea.of(device).hasRoomFor(imageBytes)).toList());
         return whatIsLeft();
     }
 

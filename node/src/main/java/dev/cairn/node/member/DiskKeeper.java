@@ -84,6 +84,9 @@ final class DiskKeeper {
         private volatile Optional<JournalPoint> wantedStamp = Optional.empty();
         private volatile boolean stamped;
         private volatile int wantedFormat;
+        private volatile long farLabelByte;
+        /// The label or the stamp is only at the disk's end.
+        private volatile boolean startIsLost;
         /// The label has at least this format.
         private int format = Formats.V4;
         /// Guarded by the keeper.
@@ -100,7 +103,7 @@ final class DiskKeeper {
         }
 
         boolean isAdmitted() {
-            return admitted;
+            return admitted && !startIsLost;
         }
 
         boolean serves() {
@@ -129,6 +132,8 @@ final class DiskKeeper {
     private volatile Opening opening;
     private volatile String notOpen;
     private volatile boolean missing;
+    /// Whoever empties a disk under its running node may still be at work, so only a start or a command takes that disk back.
+    private volatile boolean acceptsFarLabel = true;
     /// The latest [#probe], so that a disk that hangs costs one thread.
     private volatile CompletableFuture<Boolean> lostItsPath = CompletableFuture.completedFuture(false);
     private volatile DeviceHealth.Ongoing probing;
@@ -195,15 +200,23 @@ final class DiskKeeper {
         activity = DiskActivity.of(at);
         var disk = Disk.open(at, node.fsid);
         try {
+            boolean labelLost = disk.hasLostLabel();
+            if (labelLost && !acceptsFarLabel) {
+                throw new DeviceException(at + ": has lost its label while it was in use. If that was a mistake, 'cairn restart --state "
+                        + "STATE' takes the disk back with its contents");
+            }
             var part = Optional.of(disk.part()).filter(found -> found.uuid().equals(uuid))
                     .orElseThrow(() -> new DeviceException("%s: is not disk %s, which this node had there".formatted(at, uuid)));
             var open = new Opening(disk, at, part.bytes());
-            open.generation = disk.generation();
+            var stamp = DiskStamp.ofDisk(disk.device(), node.fsid);
+            open.generation = stamp.generation();
+            open.startIsLost = labelLost || disk.generation() != stamp.generation();
             open.mark = readMark(disk);
-            var stamp = DiskStamp.read(disk.device(), node.fsid).point();
-            stamp.ifPresent(disk::stampWith);
+            stamp.point().ifPresent(disk::stampWith);
             // Reading a replica takes a hard disk seconds, and a stamp is enough to refuse.
-            open.points = points(open, stamp.isEmpty());
+            open.points = points(open, stamp.point().filter(point -> point.getSource() == JournalPoint.Source.STAMP).isEmpty()).stream()
+                    .map(point -> labelLost ? point.toBuilder().setLabelLost(true).build() : point).toList();
+            acceptsFarLabel = false;
             synchronized (this) {
                 gateShut = false;
                 opening = open;
@@ -254,8 +267,13 @@ final class DiskKeeper {
             }
             probing = new DeviceHealth.Ongoing(open.path + ": a probe", System.nanoTime());
             try {
+                if (open.startIsLost) {
+                    open.disk.restoreFromFarLabel();
+                    open.startIsLost = false;
+                }
                 stampOnce(open);
                 followFormat(open);
+                open.disk.keepFarLabelAt(open.stamped ? open.farLabelByte : 0);
                 followMark(open);
                 long wanted = Math.max(open.wantedGeneration, open.generation);
                 boolean due = System.nanoTime() - probedNanos > PROBE_EVERY.toNanos();
@@ -333,6 +351,7 @@ final class DiskKeeper {
 
     /// For a disk that is missing or has failed: tries it at this path, at once.
     void lookAt(Path other) {
+        acceptsFarLabel = true;
         serial = "";
         path = other;
         worker.wake();
@@ -410,7 +429,7 @@ final class DiskKeeper {
         }
         return Optional.ofNullable(opening).map(open -> DevicesHeard.Device.newBuilder()
                 .setDevice(JournalArea.ofDisk(open.endByte).reserve(self.toBuilder()).setUuid(MemberFile.bytes(uuid))
-                        .setPath(open.path.toString()).setFirstByte(Disk.FIRST_BYTE).setOpening(open.id).setGeneration(open.generation)
+                        .setPath(open.path.toString()).setFirstByte(Disk.GUARD_BYTES).setOpening(open.id).setGeneration(open.generation)
                         .setMedium(open.medium).setDrive(open.drive))
                 .addAllPoints(open.gateVersion == 0 ? open.points : List.of())
                 .setBusy(gate.health().isBusy(System.nanoTime()))
@@ -425,6 +444,7 @@ final class DiskKeeper {
         if (open == null || gateShut || open.id != reported.getOpening()) {
             return;
         }
+        open.farLabelByte = wanted.getFarLabelByte();
         open.refused = wanted.getRefused();
         open.admitted = !wanted.getRefused();
         open.wantedFormat = Math.min(wanted.getFormat(), Formats.NEWEST);

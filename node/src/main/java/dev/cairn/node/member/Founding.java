@@ -74,7 +74,9 @@ public record Founding(StateDirectory state) {
             var devices = new ArrayList<VolumeDevice>();
             for (var path : disks) {
                 var part = given.at(path).label(label);
-                devices.add(JournalArea.ofDisk(part.bytes()).reserve(device(part, path, identity).toBuilder()).build());
+                // The first disk has the metadata space at its own addresses.
+                devices.add(JournalArea.ofDisk(part.bytes()).reserve(device(part, path, identity).toBuilder())
+                        .setFirstByte(devices.isEmpty() ? Disk.FIRST_BYTE : Disk.GUARD_BYTES).build());
             }
             RecordedState.found(state.journal(), FirstState.onDisks(StoppedVolume.geometry(label), devices, policy));
             finish(member, label);

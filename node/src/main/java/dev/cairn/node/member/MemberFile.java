@@ -78,6 +78,11 @@ public record MemberFile(StateDirectory state) {
         return UUID.fromString(disk.getUuid());
     }
 
+    static UUID uuid(ByteString bytes) {
+        var halves = bytes.asReadOnlyByteBuffer();
+        return new UUID(halves.getLong(), halves.getLong());
+    }
+
     /// As the chunk map has it.
     static ByteString bytes(UUID uuid) {
         return ByteString.copyFrom(ByteBuffer.allocate(16).putLong(uuid.getMostSignificantBits()).putLong(uuid.getLeastSignificantBits())

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Disk;
 import dev.cairn.block.DiskSearch;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.Poll;
@@ -24,6 +25,7 @@ import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.journal.JournalArea;
+import dev.cairn.replication.map.ChunkMap;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -286,6 +288,16 @@ public final class OwnDisks implements AutoCloseable {
 
     /// Checks, labels and opens one more disk, and returns when the volume uses it. Nothing is written to a disk that is refused.
     public VolumeDevice add(Path path) throws IOException {
+        for (var keeper : keepers.values()) {
+            if (keeper.isOpenAt(path) && DiskSearch.uuid(path).isEmpty()) {
+                keeper.reopen(REOPENED_WITHIN);
+            }
+        }
+        if (isEmptiedAndDispensable(path)) {
+            try (var disk = Disk.open(path, label.fsid())) {
+                disk.eraseFarLabel();
+            }
+        }
         var returned = missing(path);
         if (returned.isPresent()) {
             return takeBack(returned.get(), path);
@@ -293,13 +305,8 @@ public final class OwnDisks implements AutoCloseable {
         ByteString uuid;
         synchronized (this) {
             var devices = devices();
-            for (var keeper : keepers.values()) {
-                if (keeper.isOpenAt(path)) {
-                    keeper.reopen(REOPENED_WITHIN);
-                }
-                if (keeper.isOpenAt(path)) {
-                    throw new IOException(path + ": is a disk of this node already");
-                }
+            if (keepers.values().stream().anyMatch(keeper -> keeper.isOpenAt(path))) {
+                throw new IOException(path + ": is a disk of this node already");
             }
             Member.Disk disk;
             try (var given = GivenDisks.open(List.of(path), label.fsid())) {
@@ -330,7 +337,22 @@ public final class OwnDisks implements AutoCloseable {
     }
 
     private Optional<DiskKeeper> missing(Path path) {
-        return DiskSearch.uuid(path).map(MemberFile::bytes).map(keepers::get).filter(keeper -> keeper.trouble().isPresent());
+        return DiskSearch.uuid(path).map(MemberFile::bytes).or(() -> labelledAs(path)).map(keepers::get)
+                .filter(keeper -> keeper.trouble().isPresent());
+    }
+
+    private Optional<ByteString> labelledAs(Path path) {
+        return Disk.labelAt(path).filter(found -> found.fsid() == label.fsid()).map(found -> MemberFile.bytes(found.data().uuid()));
+    }
+
+    /// An operator who empties a disk's start and adds the disk means a blank one. But a disk with the last copy of a block stays itself.
+    private boolean isEmptiedAndDispensable(Path path) {
+        var uuid = DiskSearch.uuid(path).isPresent() ? Optional.<ByteString>empty() : labelledAs(path);
+        if (uuid.isEmpty()) {
+            return false;
+        }
+        var map = ChunkMap.of(server.manage(ManageCopies.newBuilder().setWantsMap(true).build(), ANSWER_WITHIN).getMap());
+        return map.devices().stream().noneMatch(device -> device.getUuid().equals(uuid.get()) && map.isNeeded(device.getNr()));
     }
 
     private void requireNoClone(GivenDisks given, Path path, Map<ByteString, VolumeDevice> devices) throws IOException {

@@ -3,6 +3,7 @@ package dev.cairn.quorum.journal;
 import com.google.protobuf.ByteString;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.FarLabel;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.proto.VolumeDevice;
 import java.lang.foreign.Arena;
@@ -14,7 +15,8 @@ import java.util.stream.LongStream;
 ///
 ///     | half 0, first copy | half 0, second copy | half 1, first copy | half 1, second copy |
 ///
-/// Blocks have 64 KiB, and count from the beginning of the disk.
+/// Blocks have 64 KiB, and count from the beginning of the disk. The last block of each quarter stays unused, because the very
+/// last one has the [FarLabel].
 public record JournalArea(long firstBlock, long quarterBlocks) {
     private static final int QUARTERS = 4;
     private static final int PART_OF_DISK = 128;
@@ -55,8 +57,18 @@ public record JournalArea(long firstBlock, long quarterBlocks) {
         return LogScan.from(disk, fsid, List.of(pair(0, 0), pair(1, 0)), 0);
     }
 
+    /// Where the disk may keep its [FarLabel]; 0 if it has no room for that.
+    public static long farLabelByte(VolumeDevice device) {
+        var area = of(device);
+        return device.getJournalReady() && area.usableBlocks() < area.quarterBlocks ? FarLabel.firstByteOf(endByte(device)) : 0;
+    }
+
+    private long usableBlocks() {
+        return quarterBlocks > 1 ? quarterBlocks - 1 : quarterBlocks;
+    }
+
     public boolean hasRoomFor(int imageBytes) {
-        return DeviceLog.pairsFor(imageBytes) <= quarterBlocks;
+        return DeviceLog.pairsFor(imageBytes) <= usableBlocks();
     }
 
     /// Begins a generation beside the present one, and then erases the head of that. So damage never brings an outdated state back,
@@ -73,10 +85,10 @@ public record JournalArea(long firstBlock, long quarterBlocks) {
         long imagePairs = DeviceLog.pairsFor(image.size());
         if (!hasRoomFor(image.size())) {
             throw new DeviceException("%s: has room for a journal of %d bytes, and the volume needs %d"
-                    .formatted(disk.name(), DeviceLog.bytesIn(quarterBlocks), image.size()));
+                    .formatted(disk.name(), DeviceLog.bytesIn(usableBlocks()), image.size()));
         }
         int half = freeHalf(disk, fsid);
-        var blocks = LongStream.range(0, Math.min(quarterBlocks, Math.max(PAIRS_MIN, 2 * imagePairs)))
+        var blocks = LongStream.range(0, Math.min(usableBlocks(), Math.max(PAIRS_MIN, 2 * imagePairs)))
                 .mapToObj(index -> pair(half, index)).toList();
         return DeviceLog.prepare(disk, fsid, blocks, 0, eventNr, image);
     }

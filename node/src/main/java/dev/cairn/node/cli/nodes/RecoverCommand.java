@@ -2,6 +2,7 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Disk;
+import dev.cairn.block.DiskSearch;
 import dev.cairn.block.Formats;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
@@ -9,6 +10,7 @@ import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.LogSetup;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.member.ClusterDisks;
+import dev.cairn.node.member.LabelRebuild;
 import dev.cairn.node.member.MemberFile;
 import dev.cairn.node.stopped.Recovery;
 import dev.cairn.node.stopped.StoppedVolume;
@@ -60,7 +62,8 @@ final class RecoverCommand extends StateCommand.Printing {
         LogSetup.level(NodeConfig.LogLevel.ERROR);
         var disks = where.stream().map(environment()::absolute).toList();
         if (disks.isEmpty() ? new MemberFile(state()).exists()
-                : disks.size() > 2 || disks.stream().anyMatch(disk -> Disk.labelAt(disk).isPresent())) {
+                : disks.size() > 2 || disks.stream().anyMatch(disk -> Disk.labelAt(disk).isPresent())
+                        || (new MemberFile(state()).exists() && disks.stream().allMatch(disk -> DiskSearch.read(disk).isEmpty()))) {
             try {
                 recoverCluster(disks);
             } catch (IOException | CommandFailure e) {
@@ -106,9 +109,36 @@ final class RecoverCommand extends StateCommand.Printing {
                         + (plan.getLossAccepted() ? ", without any later changes" : ""));
     }
 
+    /// Returns whether that is all. A new history is no small step, and nothing else is known to be wrong with a member.
+    private boolean rebuildLabels(List<Path> given) throws IOException {
+        var rebuilt = LabelRebuild.run(state(), given, new LabelRebuild.Options(forceLabel, dryRun.wanted, progress()::warn)).orElse(null);
+        if (rebuilt == null) {
+            if (forceLabel) {
+                throw usage("--force-label is for a disk that has no label at either end, and is at its former path");
+            }
+            return false;
+        }
+        var disks = rebuilt.disks().stream().map(Path::toString).toList();
+        if (!forceLabel && !dryRun.wanted && (acceptLoss || !givenUp.isEmpty() || !new MemberFile(state()).exists())) {
+            disks.forEach(disk -> progress().warn(disk + " has its label again"));
+            return false;
+        }
+        if (json) {
+            json(RecoveredVolume.newBuilder().setFsid(rebuilt.fsid()).setLabelRebuilt(String.join(", ", disks)).setDryRun(dryRun.wanted)
+                    .build());
+        } else if (dryRun.wanted) {
+            print("would rebuild the label of %s; nothing has been changed", String.join(", ", disks));
+        } else {
+            disks.forEach(disk -> print("%s has its label again", disk));
+            advise("start the node with 'cairn up --state STATE DIR', which verifies the copies there. If the quorum or the state "
+                    + "directory is lost too, first run 'cairn recover --state STATE DISK...'");
+        }
+        return true;
+    }
+
     private void recoverCluster(List<Path> given) throws IOException {
-        if (forceLabel) {
-            throw usage("--force-label is for the two devices of mkfs");
+        if (rebuildLabels(given)) {
+            return;
         }
         try (var disks = ClusterDisks.openToRecover(state(), given, Set.copyOf(givenUp))) {
             disks.warnings().forEach(progress()::warn);

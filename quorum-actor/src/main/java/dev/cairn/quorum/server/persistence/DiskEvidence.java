@@ -21,7 +21,7 @@ public record DiskEvidence(ByteString uuid, String path, DiskStamp stamp, Option
     ///
     /// @param areas where the replica may be; none to read only the stamp
     public static DiskEvidence read(BlockDevice disk, ByteString uuid, List<JournalArea> areas, long fsid) {
-        return new DiskEvidence(uuid, disk.name(), DiskStamp.read(disk, fsid),
+        return new DiskEvidence(uuid, disk.name(), DiskStamp.ofDisk(disk, fsid),
                 areas.stream().flatMap(area -> StoredReplica.read(disk, area, fsid).stream()).findFirst());
     }
 

@@ -9,6 +9,7 @@ import dev.cairn.proto.ProcessEnded;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.history.JournalPoints;
+import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.decision.Incarnations;
 import dev.cairn.quorum.server.decision.NodeTable;
@@ -194,7 +195,8 @@ public final class DeviceDesk {
                     watch.askedWrites = writes;
                 }
                 wanted.addGatesBuilder().setUuid(now.getUuid()).setNr(now.getNr()).setVersion(Math.max(gateVersion, now.getSinceVersion()))
-                        .setStoreGeneration(stores).setStamp(JournalPoints.stamp(state, now)).setFormat(state.format());
+                        .setStoreGeneration(stores).setStamp(JournalPoints.stamp(state, now)).setFormat(state.format())
+                        .setFarLabelByte(JournalArea.farLabelByte(now));
             });
         }
         return wanted.build();
@@ -301,6 +303,8 @@ public final class DeviceDesk {
         } else if (heard.getPointsList().stream().anyMatch(JournalPoint::getGivenUp)) {
             // Most of its blocks are sound, so they do not yield to a device that may be as bad or never come back.
             outdated(draft, device.getNr(), other -> !other.getOut() && !other.getVerifyAll());
+        } else if (heard.getPointsList().stream().anyMatch(JournalPoint::getLabelLost)) {
+            maps.change(draft, ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(maps.map().device(device.getNr()), true)));
         }
     }
 
