@@ -47,8 +47,8 @@ public record PairStamps(BlockDevice metadata, BlockDevice data) {
 
     public static JournalException refusal(ServerState state, List<JournalPoint> refused) {
         var text = new HistoryText(HistoryRule.of(state));
-        return new JournalException.Incomplete(text.conflict("the journal", refused) + ". Use the two devices that were last used together, "
-                + "and an empty state directory. To lose what the journal lacks, add %s to 'cairn recover META DATA'"
+        return new JournalException.Incomplete(text.conflict("the journal", refused) + ". Use the two devices that were last used "
+                + "together, and an empty state directory. To lose what the journal lacks, add %s to 'cairn recover META DATA'"
                         .formatted(text.giveUp(refused)));
     }
 

@@ -39,8 +39,10 @@ import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.MountRecord;
 import dev.cairn.quorum.state.ServerState;
+import java.time.Duration;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -429,5 +431,20 @@ class ServerCoreTest {
 
     private static Extent extent(long start, long count) {
         return Extent.newBuilder().setStart(start).setCount(count).build();
+    }
+
+    @Test
+    void a_server_that_is_resumed_an_hour_later_leaves_the_epoch_of_its_original() {
+        var resumed = new ServerState();
+        var unixMillis = new AtomicLong();
+        var server = new ServerCore(resumed, ServerSettings.DEFAULT, resumed::geometry, unixMillis::get, new AtomicLong()::incrementAndGet);
+        server.startTerm(GEOMETRY, 0, now);
+        var original = resumed.epochs();
+
+        unixMillis.set(Duration.ofHours(1).toMillis());
+        server.tick(now);
+        server.decide(request(9, 1).setRegisterMount(RegisterMount.newBuilder().setNodeId("a").setNodeIncarnation(1)).build(), now);
+
+        assertThat(resumed.epochs().differAt(resumed.eventNr(), original)).isTrue();
     }
 }
