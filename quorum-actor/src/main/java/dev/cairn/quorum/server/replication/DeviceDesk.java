@@ -212,8 +212,10 @@ public final class DeviceDesk {
             wanted.addGatesBuilder().setUuid(device.getUuid()).setNr(device.getNr()).setRefused(true);
             return false;
         }
-        if (points.stream().anyMatch(rule::isStale)
-                && ownedAndIn().stream().noneMatch(other -> other.getNr() != device.getNr() && watch(other).gateVersion > 0)) {
+        // The disk may be a drill's original, unless another one backs the journal or an operator has given up all others.
+        var others = maps.map().devices().stream().filter(other -> other.getNr() != device.getNr() && !other.getAbandoned()).toList();
+        if (points.stream().anyMatch(rule::isStale) && !others.isEmpty()
+                && others.stream().noneMatch(other -> !other.getOut() && watch(other).gateVersion > 0)) {
             keepOut(draft, device, "it is from another time than the journal, and no disk that is up to date is in");
             return false;
         }
