@@ -13,6 +13,8 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -30,6 +32,9 @@ public final class TreeCalls {
     private static final MethodHandle MKNODAT = Binding.variadic("syscall", 1, JAVA_LONG, JAVA_LONG, JAVA_INT, ADDRESS, JAVA_INT, JAVA_LONG);
     private static final MethodHandle SYMLINK = call("symlink", JAVA_INT, ADDRESS, ADDRESS);
     private static final MethodHandle LINKAT = call("linkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_INT);
+    private static final MethodHandle RENAMEAT2 = call("renameat2", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_INT);
+    private static final MethodHandle UNLINKAT = call("unlinkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT);
+    private static final int RENAME_NOREPLACE = 1, AT_REMOVEDIR = 0x200;
     private static final MethodHandle LCHOWN = call("lchown", JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
     private static final MethodHandle CHMOD = call("chmod", JAVA_INT, ADDRESS, JAVA_INT);
     private static final MethodHandle UTIMENSAT = call("utimensat", JAVA_INT, JAVA_INT, ADDRESS, ADDRESS, JAVA_INT);
@@ -73,6 +78,29 @@ public final class TreeCalls {
     /// @param fd of the file, perhaps with O_PATH
     public static int link(int fd, byte[] path) {
         return run("linkat", (errno, arena) -> (int) LINKAT.invokeExact(errno, fd, string(arena, new byte[0]), Libc.AT_FDCWD, string(arena, path), Libc.AT_EMPTY_PATH));
+    }
+
+    public static int rename(Path from, Path to, boolean replaces) {
+        return run("renameat2", (errno, arena) -> (int) RENAMEAT2.invokeExact(errno, Libc.AT_FDCWD, string(arena, FileNames.bytes(from)),
+                Libc.AT_FDCWD, string(arena, FileNames.bytes(to)), replaces ? 0 : RENAME_NOREPLACE));
+    }
+
+    /// Files.move looks first and renames then, which replaces a file that has come in between.
+    public static void moveToNewName(Path from, Path to) throws IOException {
+        int answer = rename(from, to, false);
+        // NFS lacks that kind of rename, but a link replaces nothing either.
+        if (answer == -Libc.EINVAL) {
+            answer = run("linkat", (errno, arena) -> (int) LINKAT.invokeExact(errno, Libc.AT_FDCWD, string(arena, FileNames.bytes(from)),
+                    Libc.AT_FDCWD, string(arena, FileNames.bytes(to)), 0));
+            if (answer == 0) Files.delete(from);
+        }
+        if (answer == -EEXIST) throw new IOException("another file is at " + to + ": move it away");
+        if (answer < 0) Files.move(from, to);
+    }
+
+    public static int remove(Path path, boolean isDirectory) {
+        return run("unlinkat", (errno, arena) -> (int) UNLINKAT.invokeExact(errno, Libc.AT_FDCWD, string(arena, FileNames.bytes(path)),
+                isDirectory ? AT_REMOVEDIR : 0));
     }
 
     public static int owner(byte[] path, int uid, int gid) {

@@ -388,7 +388,7 @@ public final class Extraction {
                 check(TreeCalls.make(FileNames.bytes(partial), type | 0600, inode.getDevice()), "make a special file there");
             }
             setAttributes(path, partial, inode);
-            name(inTarget(path), () -> Files.move(partial, inTarget(path)));
+            name(inTarget(path), () -> TreeCalls.moveToNewName(partial, inTarget(path)));
             if (inode.getNamesCount() > 1) {
                 spelled.put(FileNames.text(inTarget(path)), true);
             }

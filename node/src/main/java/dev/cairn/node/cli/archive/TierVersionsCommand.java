@@ -4,6 +4,7 @@ import static dev.cairn.node.cli.archive.TierVersions.describe;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.TreeCalls;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
@@ -161,7 +162,7 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
             if (replace) {
                 Files.move(made, target, StandardCopyOption.ATOMIC_MOVE);
             } else {
-                Files.move(made, target);
+                TreeCalls.moveToNewName(made, target);
             }
         } catch (IOException e) {
             var why = Reason.of(e);
