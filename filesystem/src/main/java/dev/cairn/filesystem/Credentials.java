@@ -16,6 +16,12 @@ public record Credentials(boolean privileged, int uid, Set<Integer> gids) {
         return acl == null ? mayByMode(inode, wanted) : acl.permits(this, inode.gid, wanted);
     }
 
+    /// Whether a directory with this mode and these owners lets somebody in whom a former one kept out.
+    public static boolean admitsMore(int mode, int uid, int gid, int formerMode, int formerUid, int formerGid) {
+        return (formerMode & 055) != 055
+                && ((mode & ~formerMode & 055) != 0 || (uid != formerUid && uid != 0) || (gid != formerGid && (mode & 050) != 0));
+    }
+
     public boolean mayByMode(Inode inode, int wanted) {
         int shift = inode.uid == uid ? 6 : gids.contains(inode.gid) ? 3 : 0;
         return privileged || ((inode.mode >> shift) & wanted) == wanted;

@@ -28,7 +28,7 @@ final class AdminTable {
     static boolean changes(AdminRequest.BodyCase request) {
         return switch (request) {
             case SYNC_MOUNT, BRING_CONTENTS, READ_BLOCK, LIST_WAITS -> false;
-            case CHANGE_SNAPSHOTS -> true;
+            case CHANGE_SNAPSHOTS, RESTORE_OFFLINE -> true;
             default -> row(request).ioctl == ORDER || row(request).ioctl == ARCHIVE;
         };
     }
@@ -71,8 +71,10 @@ final class AdminTable {
 
             case GET_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, (call, reply) ->
                     reply.setSnapshots(call.request.calls.client.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest())));
-            case CHANGE_SNAPSHOTS -> new Row(SNAPSHOTS, OPERATOR, (call, reply) ->
-                    reply.setSnapshotsChanged(call.request.calls.client.snapshots.change(call.asked.getChangeSnapshots())));
+            case CHANGE_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminRestores::changeSnapshots);
+            case RESTORE_OFFLINE -> new Row(SNAPSHOTS, ANYONE, AdminRestores::restoreOffline);
+            case GUARD_REMOVAL -> new Row(QUESTION, ANYONE, AdminRestores::guardRemoval);
+            case FIND_WRITERS -> new Row(QUESTION, ANYONE, AdminRestores::findWriters);
             case DIFF_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminScans::diffSnapshots);
             case SEARCH_SNAPSHOTS -> new Row(SNAPSHOTS, OPERATOR, AdminScans::searchSnapshots);
 

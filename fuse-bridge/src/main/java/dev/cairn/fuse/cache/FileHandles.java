@@ -1,6 +1,7 @@
 package dev.cairn.fuse.cache;
 
 import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.proto.GuardRemoval;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Errno;
 import java.time.Duration;
@@ -69,6 +70,8 @@ public final class FileHandles {
     /// The inodes of open directories.
     private final Map<Long, Long> directories = new ConcurrentHashMap<>();
     private final Map<Long, OpenFile> files = new ConcurrentHashMap<>();
+    /// By the handle of a directory.
+    private final Map<Long, GuardRemoval> guards = new ConcurrentHashMap<>();
 
     public FileHandles(KnownInodes known, InodeUsers users) {
         this.users = users;
@@ -93,7 +96,19 @@ public final class FileHandles {
         if (directories.put(handle, ino) == null) users.add(ino, 1);
     }
 
+    /// Returns false unless the handle is that of a directory.
+    public boolean setGuard(long handle, GuardRemoval guard) {
+        if (!directories.containsKey(handle)) return false;
+        guards.put(handle, guard);
+        return true;
+    }
+
+    public Iterable<GuardRemoval> guards() {
+        return guards.values();
+    }
+
     public void directoryReleased(long handle) {
+        guards.remove(handle);
         Long ino = directories.remove(handle);
         if (ino != null) users.add(ino, -1);
     }
@@ -116,6 +131,11 @@ public final class FileHandles {
     public boolean writes(long handle) {
         OpenFile file = files.get(handle);
         return file != null && file.accessMode != FuseProtocol.O_RDONLY;
+    }
+
+    /// Looks at all open files.
+    public boolean isOpenForWriting(long ino) {
+        return files.values().stream().anyMatch(file -> file.ino == ino && file.accessMode != FuseProtocol.O_RDONLY);
     }
 
     public boolean mayMapForWriting(long handle) {
@@ -142,12 +162,13 @@ public final class FileHandles {
     }
 
     public void save(SavedMount.Builder saved) {
-        saved.putAllDirectories(directories);
+        saved.putAllDirectories(directories).putAllGuards(guards);
         files.forEach((handle, file) -> saved.addFiles(file.saved().setHandle(handle)));
     }
 
     /// After [KnownInodes#restore].
     public void restore(SavedMount saved) {
+        guards.putAll(saved.getGuardsMap());
         saved.getDirectoriesMap().forEach(this::directoryOpened);
         for (var was : saved.getFilesList()) {
             var file = new OpenFile(was.getIno(), was.getAccessMode(), was.getDirectIo() ? FuseProtocol.FOPEN_DIRECT_IO : 0);

@@ -23,6 +23,7 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.names.GuardedRemoval;
 import dev.cairn.fuse.cache.FileHandles.OpenFile;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
@@ -75,6 +76,7 @@ final class OpenCall implements Call {
         Calls calls = request.calls;
         boolean writes = (flags & O_ACCMODE) != O_RDONLY;
         if (writes && request.isInSnapshot()) throw Errno.EROFS.failure();
+        if (writes && GuardedRemoval.hasRemoved(tx, inode)) throw Errno.ESTALE.failure();
         // A program that was removed for a flaw must not go on giving privileges. Its bits stay visible, so backups and restores keep them.
         if (request.isInSnapshot() && (flags & FMODE_EXEC) != 0 && givesPrivileges(tx, inode)) throw Errno.EACCES.failure();
         boolean retained = !request.isInSnapshot() && Retention.holds(tx, inode);

@@ -34,6 +34,8 @@ final class PlainCall implements Call {
     private final OperationKind kind;
     /// A longer file is not truncated: see [OpenFile#appendFailed].
     private final long truncatedSizeMax;
+    /// Null unless a restore removes a name.
+    private final RemovalGuard guard;
     // What the last attempt has done.
     private Outcome outcome;
     private Time now;
@@ -65,6 +67,7 @@ final class PlainCall implements Call {
         calls = request.calls;
         buffer = request.buffer;
         kind = kindOf(buffer);
+        guard = RemovalGuard.of(request);
         boolean hasHandle = kind == OperationKind.TRUNCATE && buffer.has(SETATTR_BYTES) && (buffer.argU32(SETATTR_VALID) & FATTR_FH) != 0;
         var file = hasHandle ? calls.handles.get(buffer.argU64(SETATTR_HANDLE)) : null;
         truncatedSizeMax = file == null ? Long.MAX_VALUE : file.takeFailedEnd();
@@ -84,6 +87,7 @@ final class PlainCall implements Call {
         if (durable) request.mayWait();
         if (kind == OperationKind.READLINK) calls.accessTimes.read(request, kind, this::look, _ -> done());
         else if (kind.hold() == Hold.READ) request.read(kind, this::look, _ -> done());
+        else if (guard != null) guard.withoutWritersElsewhere(kind, this::runToEnd);
         else runToEnd();
         if (absent && former != null) lookUpAgainIfRevalidation();
         if (awaitsMove) former.awaitEnd();
@@ -215,6 +219,7 @@ final class PlainCall implements Call {
         // Not when it was asked for: since then it may have waited long. Whoever reads what was there before, and later looks for
         // what has changed since, must find it.
         now = Time.now();
+        if (guard != null) guard.admit(tx, now);
         switch (buffer.opcode()) {
             case SETATTR -> setattr(tx);
             case SYMLINK -> {

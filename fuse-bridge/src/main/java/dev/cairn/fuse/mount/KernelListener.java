@@ -49,6 +49,11 @@ public abstract class KernelListener implements MountListener {
     }
 
     @Override
+    public final boolean isOpenForWriting(long ino) {
+        return calls != null && calls.handles.isOpenForWriting(ino);
+    }
+
+    @Override
     public final void grew(long ino, long size, Consumer<long[]> then) {
         if (kernel == null) then.accept(NONE);
         else kernel.grew(ino, size, then);

@@ -167,7 +167,7 @@ public final class FuseProtocol {
     public static final int FALLOCATE_OFFSET = 8, FALLOCATE_LENGTH = 16, FALLOCATE_MODE = 24, FALLOCATE_BYTES = 32;
     public static final int LSEEK_OFFSET = 8, LSEEK_WHENCE = 16, LSEEK_BYTES = 24;
 
-    public static final int IOCTL_COMMAND = 12, IOCTL_IN_SIZE = 24, IOCTL_OUT_SIZE = 28, IOCTL_BYTES = 32;
+    public static final int IOCTL_HANDLE = 0, IOCTL_COMMAND = 12, IOCTL_IN_SIZE = 24, IOCTL_OUT_SIZE = 28, IOCTL_BYTES = 32;
     public static final int IOCTL_OUT_BYTES = 16;
 
     // struct fuse_kstatfs

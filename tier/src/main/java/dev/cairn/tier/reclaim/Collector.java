@@ -41,7 +41,7 @@ public record Collector(TierContext context) {
         var deletion = new Deletion(objects);
         for (var question = deletion.next(); question != null; question = deletion.next()) {
             deletion.answer(switch (question) {
-                case BATCH_IS_OPEN, FILE_NEEDS, SNAPSHOT_NEEDS -> needed(tiers, question, deletion.candidates());
+                case BATCH_IS_OPEN, FILE_NEEDS, SNAPSHOT_NEEDS, RESTORED_FILE_NEEDS -> needed(tiers, question, deletion.candidates());
                 case CATALOGUE_NEEDS -> context.batches().beingReplaced();
                 case OTHER_VOLUME_NEEDS -> users.others().isEmpty() ? List.of() : deletion.candidates();
             });
@@ -64,7 +64,7 @@ public record Collector(TierContext context) {
         for (var object : objects) {
             boolean yes = switch (question) {
                 case BATCH_IS_OPEN -> Batches.exists(volume.state(tier.name()), ObjectKeys.batch(object));
-                case FILE_NEEDS -> volume.having(tier.reference(object), _ -> false);
+                case FILE_NEEDS, RESTORED_FILE_NEEDS -> volume.having(tier.reference(object), _ -> false);
                 case SNAPSHOT_NEEDS -> volume.isInSnapshot(tier.reference(object));
                 case CATALOGUE_NEEDS, OTHER_VOLUME_NEEDS -> false;
             };

@@ -16,6 +16,8 @@ final class Deletion {
         FILE_NEEDS,
         /// A snapshot that is made after the previous answer cannot need the object.
         SNAPSHOT_NEEDS,
+        /// A restore has copied the reference from a snapshot that was deleted between the previous two answers.
+        RESTORED_FILE_NEEDS,
         /// A batch has taken the last reference away, and has not told the catalogue yet. A restore would look for the object.
         CATALOGUE_NEEDS,
         /// Another volume uses the store. A volume that comes after this answer reads a catalogue that does not name the object.

@@ -25,6 +25,10 @@ public interface MountListener {
     /// Which of these inodes, none of which has a name, somebody uses here. The mount deletes them when that ends.
     long[] inUse(long[] inos);
 
+    default boolean isOpenForWriting(long ino) {
+        return false;
+    }
+
     /// Another mount has made a file at least `size` bytes long.
     ///
     /// @param then gets the files of its inode group that are open for reading here, on any thread, once the kernel has the size

@@ -36,13 +36,16 @@ final class OpenFiles {
     void answer(AskInUse ask) {
         var listener = settings.listener();
         Consumer<long[]> later = inos -> effects.later(() -> answer(ask, inos));
+        long written = ask.getWrittenIno();
         if (ask.hasGrew()) listener.grew(ask.getGrew().getIno(), ask.getGrew().getSize(), later);
         else if (ask.getWriteBackInosCount() > 0) listener.writeBackFiles(array(ask.getWriteBackInosList()), later);
+        else if (written != 0) answer(ask, listener.isOpenForWriting(written) ? new long[] {written} : new long[0]);
         else answer(ask, listener.inUse(array(ask.getInosList())));
     }
 
     private void answer(AskInUse ask, long[] used) {
-        session.send(ServerRequest.newBuilder().setInUse(InUse.newBuilder().setQuestion(ask.getQuestion()).addAllInos(list(used))));
+        session.send(ServerRequest.newBuilder().setInUse(InUse.newBuilder().setQuestion(ask.getQuestion()).addAllInos(list(used))
+                .setKnowsWriters(ask.getWrittenIno() != 0)));
     }
 
     /// Tells of blocks that are no longer offline. One message goes at a time: deleting an archive's files makes very many.

@@ -26,6 +26,7 @@ final class OpenFilesDesk {
         final FindUsers request;
         final TreeSet<Long> toHear;
         final TreeSet<Long> used = new TreeSet<>();
+        boolean knowsWriters = true;
 
         Question(long rid, long requestNr, FindUsers request, Collection<Long> others) {
             this.rid = rid;
@@ -53,6 +54,8 @@ final class OpenFilesDesk {
     }
 
     void inUse(DecisionDraft draft, ServerRequest request) {
+        var question = questions.get(request.getInUse().getQuestion());
+        if (question != null) question.knowsWriters &= request.getInUse().getKnowsWriters();
         heard(draft, request.getRid(), request.getInUse().getQuestion(), request.getInUse().getInosList());
         draft.reply(request, ServerReply.newBuilder().setInUseTaken(InUseTaken.getDefaultInstance()));
     }
@@ -67,10 +70,11 @@ final class OpenFilesDesk {
     private void answer(DecisionDraft draft, long number) {
         var question = questions.get(number);
         if (!question.toHear.isEmpty()) return;
-        if (question.request.getInosCount() > 0 && state.pausedBeside(state.mounts().get(question.rid).nodeId).isPresent()) return;
+        boolean aboutWriters = question.request.getWrittenIno() != 0;
+        if ((aboutWriters || question.request.getInosCount() > 0) && state.pausedBeside(state.mounts().get(question.rid).nodeId).isPresent()) return;
         questions.remove(number);
         draft.reply(question.rid, question.requestNr,
-                ServerReply.newBuilder().setUsersFound(UsersFound.newBuilder().addAllInos(question.used)));
+                ServerReply.newBuilder().setUsersFound(UsersFound.newBuilder().addAllInos(question.used).setKnowsWriters(aboutWriters && question.knowsWriters)));
     }
 
     /// A parking has ended. Only now does the successor know its open files, so no earlier answer counts.
@@ -101,7 +105,7 @@ final class OpenFilesDesk {
 
     private static void push(DecisionDraft draft, long number, Question question) {
         var ask = AskInUse.newBuilder().setQuestion(number).addAllInos(question.request.getInosList())
-                .addAllWriteBackInos(question.request.getWriteBackInosList());
+                .addAllWriteBackInos(question.request.getWriteBackInosList()).setWrittenIno(question.request.getWrittenIno());
         if (question.request.hasGrew()) ask.setGrew(question.request.getGrew());
         for (long other : question.toHear) draft.send(other, ServerMessage.newBuilder().setAskInUse(ask));
     }

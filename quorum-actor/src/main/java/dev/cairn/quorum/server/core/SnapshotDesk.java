@@ -17,6 +17,7 @@ import dev.cairn.quorum.state.SnapshotTable;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.UndoSnapshots;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.LongSupplier;
@@ -83,7 +84,7 @@ final class SnapshotDesk {
         if (table.count() >= SNAPSHOTS_MAX) return Optional.of("the volume has " + SNAPSHOTS_MAX + " snapshots: delete one first");
         if (table.lastNr() == SnapshotNodes.NR_MAX || state.nextInodeGroup() > SnapshotNodes.INO_MAX / Tx.GROUP_INODES)
             return Optional.of("the volume has used up the inode numbers for snapshots");
-        if (missingBlocks() <= 0) return Optional.empty();
+        if (missingBlocks() <= 0) return UndoSnapshots.obstacle(name, table.all().toList(), table.lastNr());
         return Optional.of("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize DIR'"
                 .formatted(Math.ceilDiv(missingBlocks() * SpacePools.METADATA_BLOCK_BYTES, 1 << 20)));
     }
@@ -139,9 +140,10 @@ final class SnapshotDesk {
         return SnapshotsChanged.newBuilder().setRefused(why).build();
     }
 
-    /// Deletes the scheduled snapshots that have expired, and returns whether a new one is due and can be made.
+    /// Deletes the snapshots that have expired, and returns whether a new one is due and can be made.
     boolean tick(DecisionDraft draft, long nowSeconds) {
         trouble = "";
+        state.snapshots().all().filter(info -> UndoSnapshots.hasExpired(info, nowSeconds)).toList().forEach(info -> delete(draft, info));
         boolean wanted = false;
         for (var period : SnapshotPeriod.values()) {
             expire(draft, period);

@@ -13,6 +13,8 @@ import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.Runs;
+import dev.cairn.transaction.UndoSnapshots;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.BitSet;
 import java.util.List;
@@ -163,6 +165,23 @@ class SnapshotHistoryTest {
         assertThat(tick(end)).containsExactlyInAnyOrder("hourly-mine", "monthly-2026-12-01T00", "monthly-2027-01-01T00",
                 "daily-2027-01-01T00", "daily-2027-01-02T00", "hourly-2027-01-01T23", "hourly-2027-01-02T00", "hourly-2027-01-02T01");
         assertThat(tick("2030-01-01T00:00")).hasSize(8).contains("hourly-2027-01-02T01");
+    }
+
+    @Test
+    void the_undo_snapshots_of_users_are_limited_and_expire_after_a_week() {
+        newVolume();
+        var ofRoot = change(create(UndoSnapshots.name(Instant.EPOCH, 0), 0)).getSnapshot();
+        for (int uid = 1; uid <= 5; uid++) {
+            for (int made = 0; made <= 16; made++) {
+                var name = UndoSnapshots.name(Instant.ofEpochSecond(made), uid);
+                assertThat(change(create(name, 0)).hasSnapshot()).as(name).isEqualTo(uid < 5 && made < 16);
+                assertThat(UndoSnapshots.permits(delete(name, false).build(), 1)).isEqualTo(uid == 1);
+                assertThat(UndoSnapshots.permits(create(name, Long.MAX_VALUE).build(), uid)).isFalse();
+            }
+        }
+        var then = Instant.ofEpochSecond(ofRoot.getCreatedSeconds());
+        assertThat(tick(then.plus(Duration.ofDays(6)))).hasSize(65);
+        assertThat(tick(then.plus(Duration.ofDays(8)))).containsExactly(ofRoot.getName());
     }
 
     @Test
