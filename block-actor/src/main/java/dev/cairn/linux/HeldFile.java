@@ -171,9 +171,18 @@ public final class HeldFile implements AutoCloseable {
 
     private static int require(int answer) throws IOException {
         if (answer < 0) {
-            throw new IOException(Libc.reason(-answer));
+            throw new IOException(reason(-answer));
         }
         return answer;
+    }
+
+    /// [Libc#reason] speaks of devices.
+    public static String reason(int errno) {
+        return switch (errno) {
+            case Libc.EDQUOT -> "the quota of its user, group or project is used up (EDQUOT)";
+            case Libc.ENOSPC -> "the volume is full (ENOSPC)";
+            default -> Libc.reason(errno);
+        };
     }
 
     @Override

@@ -53,6 +53,27 @@ class OfflineSnapshotTest {
         }
     }
 
+    @Test
+    void a_restore_puts_offline_files_back_offline_and_they_outlive_the_snapshot() throws Exception {
+        try (var volume = new TieredVolume(directory, 1, new MemoryBucket())) {
+            volume.change("mkdir d; noise 2000000 1 >d/large; noise 70000 2 >d/mixed; truncate -s 3M d/sparse; noise 5000 3 >>d/sparse");
+            volume.archive();
+            volume.change("noise 8192 7 | dd of=d/mixed bs=8192 seek=2 iflag=fullblock conv=notrunc status=none");
+            OnTwoMounts.cairn(volume.mount, "snapshot", "create", "then").orFail();
+            volume.run("rm -r d").orFail();
+
+            OnTwoMounts.cairn(volume.mount, "snapshot", "restore", "--no-snapshot", "then", "d").orFail();
+            assertThat(OnTwoMounts.cairn(volume.mount, "snapshot", "restore", "then", "d").orFail().out()).contains("nothing to restore");
+            assertThat(volume.agent.stat("d/large").getOnlineBlocks()).isZero();
+            assertThat(volume.agent.stat("d/sparse").getOfflineBlocks()).isEqualTo(2);
+
+            OnTwoMounts.cairn(volume.mount, "snapshot", "delete", "then").orFail();
+            sweep(volume);
+            volume.run("diff -r d ../plain/d").orFail();
+            assertThat(volume.agent.verify().getDamagedFiles()).isZero();
+        }
+    }
+
     private static void sweep(TieredVolume volume) throws IOException {
         volume.agent.copy();
         volume.agent.expire();

@@ -2,8 +2,21 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.TreeCalls;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.GuardRemoval;
+import dev.cairn.transaction.Errno;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.util.List;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -17,8 +30,8 @@ class SnapshotRestoreTest extends OnTwoMounts {
     }
 
     private void play(String story, long seed) throws IOException {
-        TestVolume.program(Duration.ofMinutes(5), "python3", "snapshot-restore.py", story, ResidentCommands.script(), TestVolume.launcher(),
-                a, b, seed).orFail();
+        System.out.print(TestVolume.program(Duration.ofMinutes(5), "python3", "snapshot-restore.py", story, ResidentCommands.script(),
+                TestVolume.launcher(), a, b, seed).orFail().out());
     }
 
     @ParameterizedTest
@@ -31,6 +44,71 @@ class SnapshotRestoreTest extends OnTwoMounts {
     @Test
     void an_owner_sees_what_they_may_list_and_puts_a_folder_back() throws IOException {
         play("owner", 0);
+    }
+
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void beside_writers_on_two_mounts_every_synced_version_stays_in_the_tree_or_a_snapshot(long seed) throws IOException {
+        play("writers", seed);
+    }
+
+    @Test
+    void a_user_spares_colleagues_widens_no_access_and_can_undo() throws IOException {
+        play("team", 0);
+    }
+
+    @Test
+    void ordinary_accidents_are_undone_without_room_and_mixtures_are_refused() throws IOException {
+        play("accidents", 0);
+    }
+
+    @Test
+    void a_killed_restore_can_be_run_again() throws IOException {
+        play("killed", 0);
+    }
+
+    /// Plays what can happen between a restore's last look at a file and its call.
+    @Test
+    void the_volume_itself_refuses_to_remove_what_has_changed_or_is_open() throws IOException {
+        for (var name : List.of("written", "unsaved", "replaced", "open", "quiet", "source")) {
+            Files.writeString(a.resolve(name), "old");
+        }
+        cairn(a, "snapshot", "create", "undo").orFail();
+        int fd = Libc.open(a.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        try {
+            var written = guard(fd, "written");
+            Files.writeString(b.resolve("written"), "new");
+            assertThat(TreeCalls.rename(a.resolve("source"), written, true)).isEqualTo(-Errno.ECANCELED.number());
+            var replaced = guard(fd, "replaced");
+            assertThat(TreeCalls.rename(b.resolve("source"), b.resolve("replaced"), true)).isZero();
+            assertThat(TreeCalls.remove(replaced, false)).isEqualTo(-Errno.ECANCELED.number());
+            Files.writeString(b.resolve("unsaved"), "new");
+            assertThat(TreeCalls.remove(guard(fd, "unsaved"), false)).isEqualTo(-Errno.ECANCELED.number());
+            for (var mount : List.of(a, b)) {
+                try (var _ = Files.newOutputStream(mount.resolve("open"), StandardOpenOption.APPEND)) {
+                    assertThat(TreeCalls.remove(guard(fd, "open"), false)).isEqualTo(-Errno.ETXTBSY.number());
+                }
+            }
+            try (var lookedUp = HeldFile.open(b.resolve("quiet")); var reader = Files.newInputStream(lookedUp.path())) {
+                assertThat(TreeCalls.remove(guard(fd, "quiet"), false)).isZero();
+                assertThat(Libc.open(lookedUp.path().toString(), Libc.O_RDWR)).isEqualTo(-Errno.ESTALE.number());
+                assertThat(reader).hasContent("old");
+            }
+        } finally {
+            Libc.close(fd);
+        }
+        cairn(a, RecoveryPage.words("cairn snapshot restore NAME PATH", "undo", "quiet")).orFail();
+        assertThat(b.resolve("quiet")).hasContent("old");
+    }
+
+    private Path guard(int fd, String name) throws IOException {
+        try (var file = HeldFile.open(a.resolve(name))) {
+            var ctime = file.status().ctime().toInstant();
+            var guard = GuardRemoval.newBuilder().setDir(Inode.ROOT_INO).setName(ByteString.copyFromUtf8(name)).setIno(file.status().ino())
+                    .setCtimeSec(ctime.getEpochSecond()).setCtimeNsec(ctime.getNano()).setSnapshotNr(1);
+            assertThat(AdminIoctl.call(fd, a, AdminRequest.newBuilder().setGuardRemoval(guard).build()).getErrno()).isZero();
+        }
+        return a.resolve(name);
     }
 
     @Test

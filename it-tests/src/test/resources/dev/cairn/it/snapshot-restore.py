@@ -1,5 +1,5 @@
 """Stories of SnapshotRestoreTest: STORY QUICK_LAUNCHER LAUNCHER MOUNT OTHER_MOUNT SEED. The quick launcher always runs as root."""
-import json, os, random, shutil, stat, subprocess, sys
+import concurrent.futures, glob, itertools, json, mmap, os, random, re, shlex, shutil, stat, subprocess, sys, threading, time
 
 story, quick, launcher, mount, other, seed = sys.argv[1:]
 rng = random.Random(int(seed))
@@ -179,6 +179,128 @@ def refusals():
     cairn('snapshot', 'restore', 'good', 't/d/e/f')
     same(sorted(walk(mount)), ['t', 't/d', 't/d/e', 't/d/e/f'])
     same([cairn('stat', '-s', 'project', path).strip() for path in ('t', 't/d', 't/d/e/f')], ['0', '7', '7'])
+
+
+def undo(said, **how):
+    return cairn(*shlex.split(re.search("to undo +'.*cairn (snapshot .*)'", said)[1]), **how)
+
+
+def team():
+    sh("""chmod 755 . ..; install -d -m 775 -g 77 t; cd t; mkdir work; echo good | tee mine thesis salaries >work/draft
+          setfattr -n user.x -v 1 work; chown -R 1234:77 mine work; chown 5:77 thesis; chown 1234:88 salaries; chmod 640 salaries""")
+    cairn('snapshot', 'create', 'good', mount)
+    sh('cd t; echo today | tee mine thesis salaries work/draft >work/results; chmod 644 work')
+    before = walk(mount)
+    plan = cairn('snapshot', 'restore', '--dry-run', '--delete', 'good', 't', user=True, code=1)
+    for line in 't/salaries\towner 1234:88 to 1234:1234, mode 640 to 600', 't/work\tmode 644 to 755', 't/thesis cannot be restored':
+        assert line in plan, plan
+    said = cairn('snapshot', 'restore', '--delete', 'good', 't', user=True, code=1)
+    after = walk(other)
+    same({path for path in before if before[path] != after[path]}, {'t', 't/mine', 't/salaries', 't/work'})
+    same((open('t/mine').read(), os.stat('t/salaries').st_mode), ('good\n', 0o100600))
+    undo(said, user=True, code=1)       # She cannot look into that snapshot's 'work'.
+    same((open('t/mine').read(), open('t/salaries').read(), os.stat('t/work').st_mode), ('today\n', 'today\n', 0o40644))
+    assert 'root' in cairn('snapshot', 'delete', 'good', mount, user=True, code=1)
+
+
+def accidents():
+    sh("""mkdir -p t/{photos,misc} home app v1/conf v2/conf; mkdir -m 700 private; ln -s v1 current; mknod -m 666 t/null c 1 3
+          head -c 140M /dev/zero >t/photos/large; echo good | tee t/photos/{a,b} home/{1..6} app/db >private/f; chown 5 home/*""")
+    cairn('snapshot', 'create', 'good', mount)
+    large = os.stat('t/photos/large').st_ino
+    sh('mv t/photos t/misc; mv t/misc/photos/a t; echo junk >t/misc/photos/b; rm t/null')
+    assert f"mv -nT {mount}/t/misc/photos {mount}/t/photos" in cairn('snapshot', 'restore', 'good', 't/photos', code=1)
+    for options in ['--delete'], []:
+        said = cairn('snapshot', 'restore', *options, 'good', 't')
+        assert 'created 1, replaced 1' in said and 'deleted 0, moved 2' in said, said
+        same((os.stat('t/photos/large').st_ino, os.stat('t/null').st_mode, open('t/photos/b').read()), (large, 0o20666, 'good\n'))
+        undo(said)
+        same((os.stat('t/misc/photos/large').st_ino, sorted(os.listdir('t'))), (large, ['a', 'misc']))
+
+    sh('rm home/{1..3}; echo junk | tee home/{4..8} >home/9; chown 5 home/*')
+    cairn('quota', 'set', '--user', '5', '--files', '6', mount)
+    assert 'quota of user 5 is 3 files too small' in cairn('snapshot', 'restore', 'good', 'home', code=1)
+    cairn('snapshot', 'restore', '--delete', 'good', 'home')
+    same_tree(walk(other, 'home'), walk('.snapshots/good', 'home'))
+
+    sh('echo junk | tee app/{db,db-wal} >app/notes; ln -sfn v2 current; rm -r private')
+    for words in ['good', 'app'], ['--delete', 'good', 'app/db']:
+        assert 'newer log db-wal' in cairn('snapshot', 'restore', *words, code=1)
+    with open(other + '/app/db', 'a'):
+        assert 'db-wal was not restored' in cairn('snapshot', 'restore', '--delete', 'good', 'app', code=1)
+    sh('mv app/db-wal app/aside')
+    assert 'app/aside\tnewer than' in cairn('snapshot', 'restore', 'good', 'app')
+    assert 'leads to v2 now' in cairn('snapshot', 'restore', 'good', 'current/conf', code=1)
+    undo(cairn('snapshot', 'restore', 'good', 'private/f'))
+    sh('mkdir -m 755 private')
+    assert 'admitted fewer users' in cairn('snapshot', 'restore', 'good', 'private/f', code=1)
+
+
+def killed():
+    sh('mkdir -p t/{gone,moved}; echo good | tee t/{gone,moved}/{1..30} >t/f; ln t/gone/1 t/gone/link')
+    cairn('snapshot', 'create', 'good', mount)
+    sh('rm -r t/gone; mv t/moved t/elsewhere; echo junk | tee t/elsewhere/* >t/newer')
+    with subprocess.Popen([launcher, 'snapshot', 'restore', '--delete', 'good', 't']) as restore:
+        while restore.poll() is None and not os.path.exists('t/gone/3'):
+            time.sleep(.01)
+        restore.kill()
+    assert 'restored' in cairn('snapshot', 'restore', '--delete', 'good', 't')
+    same_tree(walk(other), walk('.snapshots/good'))
+
+
+def writers():
+    """Each version has a word of its own. No writer destroys one, except by saving its own document again."""
+    sh('mkdir t; touch t/log{0..19} t/document{0..3}')
+    cairn('snapshot', 'create', 'good', mount)
+    stop, synced, documents, numbers = threading.Event(), set(), {}, itertools.count()
+
+    def append(file):
+        word = b'%08d' % next(numbers)
+        file.write(word + b'\n')
+        os.fsync(file.fileno())
+        return word
+
+    def work(nr, dice):
+        top = [mount, other][nr % 2] + '/t/'
+        while not stop.wait(dice.random() / 5):
+            kind = dice.choice(['append', 'append', 'hold', 'deliver', 'map', 'save'])
+            name = f'log{dice.randrange(20)}' if kind in ('append', 'hold') else '../' * (kind == 'save') + f'new{next(numbers)}'
+            with open(top + name, 'w+b' if kind == 'map' else 'ab', 0) as file:
+                word = append(file)
+                if kind == 'hold':
+                    stop.wait(dice.random())
+                    synced.add(append(file))
+                elif kind == 'map':
+                    with mmap.mmap(file.fileno(), 8) as pages:
+                        stop.wait(dice.random())
+                        pages[:] = word = b'%08d' % next(numbers)
+                        pages.flush()
+            if kind == 'save':
+                os.rename(top + name, f'{top}document{nr}')
+                documents[nr] = word
+            else:
+                synced.add(word)
+
+    destroyed = spared = rounds = 0
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        workers = [pool.submit(work, nr, random.Random(rng.random())) for nr in range(4)]
+        try:
+            while (rounds < 6 or destroyed < 60 or spared < 15) and not any(worker.done() for worker in workers):
+                words = ['snapshot', 'restore', '--json'] + ['--delete'] * (rounds % 3 > 0) + ['good', rng.choice([mount, other]) + '/t']
+                ran = subprocess.run([quick] + words, capture_output=True, text=True)
+                assert ran.stdout, ran
+                done = json.loads(ran.stdout)
+                same((ran.returncode, ran.stderr.count(' restored: ')), (min(1, int(done['failed'])), int(done['failed'])))
+                destroyed += int(done['replaced']) + int(done['deleted'])
+                spared += int(done['failed'])
+                rounds += 1
+        finally:
+            stop.set()
+        for worker in workers:
+            worker.result()
+    found = {word for path in glob.glob('t/*') + glob.glob('.snapshots/*/t/*') for word in open(path, 'rb').read().split()}
+    same(synced.union(documents.values()) - found, set())
+    print(f'{rounds} restores removed {destroyed} files and left {spared} alone; all {len(synced)} versions are there')
 
 
 globals()[story]()

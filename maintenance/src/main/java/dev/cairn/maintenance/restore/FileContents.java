@@ -4,12 +4,13 @@ import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.admin.Pages;
 import dev.cairn.linux.HeldFile;
-import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.MapExtents;
+import dev.cairn.proto.RestoreOffline;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
+import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotNodes;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -30,14 +31,48 @@ final class FileContents {
     }
 
     static AdminReply ask(HeldFile file, AdminRequest request) throws IOException {
-        var reply = AdminIoctl.call(file.path(), request);
+        return require(AdminIoctl.call(file.path(), request));
+    }
+
+    static AdminReply require(AdminReply reply) throws IOException {
         if (reply.getErrno() != 0) {
-            throw new IOException(Libc.reason(reply.getErrno()));
+            throw failure(reply.getErrno());
         }
         return reply;
     }
 
-    /// The space that a copy takes.
+    static IOException failure(int errno) {
+        return switch (Errno.of(errno)) {
+            case ENOSYS -> throw new RestoreAborted("this machine's node is older than the command: run 'cairn restart DIR' first");
+            case ENOLINK -> throw new RestoreAborted("a machine does not say which files it has open: 'cairn status' names it");
+            default -> new IOException(HeldFile.reason(errno));
+        };
+    }
+
+    /// Only what can be opened can be asked. The volume itself refuses the change of any other retained file.
+    static boolean isRetained(HeldFile live) throws IOException {
+        return (live.isDirectory() || live.status().type() == HeldFile.REGULAR) && Files.isReadable(live.path())
+                && statMore(live).getRetained() != 0;
+    }
+
+    /// Whether [#copy] only refers to the copy in a tier.
+    static boolean staysOffline(HeldFile saved) throws IOException {
+        return askOffline(saved, RestoreOffline.newBuilder());
+    }
+
+    private static boolean askOffline(HeldFile saved, RestoreOffline.Builder question) throws IOException {
+        if (statMore(saved).getOfflineBlocks() == 0) {
+            return false;
+        }
+        var reply = AdminIoctl.call(saved.path(), AdminRequest.newBuilder().setRestoreOffline(question).build());
+        if (reply.getErrno() == Errno.ENODATA.number()) {
+            return false;
+        }
+        require(reply);
+        return true;
+    }
+
+    /// What the file counts for quotas.
     static long allocatedBytes(HeldFile file) throws IOException {
         var stat = statMore(file);
         return (stat.getOnlineBlocks() + stat.getOfflineBlocks()) * Sizes.BLOCK_BYTES;
@@ -52,13 +87,18 @@ final class FileContents {
         if (SnapshotNodes.ino(saved.status().ino()) == live.status().ino()) {
             return statMore(saved).getDataVersion() == statMore(live).getDataVersion();
         }
-        return saved.status().mtime().equals(live.status().mtime()) && Files.mismatch(saved.path(), live.path()) < 0;
+        return saved.status().mtime().equals(live.status().mtime())
+                && (askOffline(saved, RestoreOffline.newBuilder().setEqualIno(live.status().ino()))
+                        || Files.mismatch(saved.path(), live.path()) < 0);
     }
 
-    /// Holes stay holes.
+    /// Holes stay holes, and offline files stay offline.
     static void copy(HeldFile saved, HeldFile empty, LongConsumer copiedBytes) throws IOException {
         long size = saved.status().bytes();
         try (var from = FileChannel.open(saved.path()); var to = new RandomAccessFile(empty.path().toFile(), "rw")) {
+            if (askOffline(saved, RestoreOffline.newBuilder().setIntoIno(empty.status().ino()))) {
+                return;
+            }
             var request = AdminRequest.newBuilder().setMapExtents(MapExtents.getDefaultInstance()).build();
             while (request != null) {
                 var page = ask(saved, request);

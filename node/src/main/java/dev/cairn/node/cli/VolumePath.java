@@ -37,6 +37,24 @@ public record VolumePath(Path root, List<Path> names) {
         return Stream.iterate(path, Objects::nonNull, Path::getParent);
     }
 
+    /// Refuses a path that leads through a link in the volume which was something else in the snapshot.
+    public void requireLinksAsIn(Path snapshot, Path typed) throws IOException {
+        for (var at : upwards(typed).filter(Files::isSymbolicLink).filter(Files::exists).toList()) {
+            var link = Objects.requireNonNull(at.getParent()).toRealPath().resolve(at.getFileName());
+            if (link.equals(live())) {
+                continue;
+            }
+            var target = Files.readSymbolicLink(link);
+            var then = link.startsWith(root) ? snapshot.resolve(root.relativize(link)) : link;
+            boolean isSame = Files.isSymbolicLink(then) && Files.readSymbolicLink(then).equals(target);
+            if (!isSame && Files.exists(then, LinkOption.NOFOLLOW_LINKS)) {
+                throw new CommandFailure("%s leads to %s now, and did not in the snapshot: restore that link, or name a path without it"
+                        .formatted(link, target));
+            }
+            requireLinksAsIn(snapshot, link.resolveSibling(target));
+        }
+    }
+
     public Path live() {
         return below(root);
     }

@@ -1,6 +1,7 @@
 package dev.cairn.node.cli.archive;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.Credentials;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
@@ -235,9 +236,7 @@ final class DeletedTree {
     }
 
     private static boolean admitsMore(StatMoreReply now, Row old) {
-        if ((old.getMode() & 055) == 055) return false;
-        return (now.getMode() & ~old.getMode() & 055) != 0 || (now.getUid() != old.getUid() && now.getUid() != 0)
-                || (now.getGid() != old.getGid() && (now.getMode() & 050) != 0);
+        return Credentials.admitsMore(now.getMode(), now.getUid(), now.getGid(), old.getMode(), old.getUid(), old.getGid());
     }
 
     private AdminReply ask(Path path, AdminRequest.Builder request) throws IOException {

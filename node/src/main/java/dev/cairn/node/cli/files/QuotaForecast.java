@@ -1,47 +1,83 @@
 package dev.cairn.node.cli.files;
 
+import dev.cairn.maintenance.restore.RestorePlan;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.proto.RestoreStep;
+import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.text.Bytes;
 import dev.cairn.transaction.Total;
 import java.nio.file.Path;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import org.jspecify.annotations.NullMarked;
 
-/// Follows a plan through the hard limits of space that the caller can see.
+/// Follows a plan through the hard limits that the caller can see.
 @NullMarked
 final class QuotaForecast {
-    private final Map<Total, Long> bytesLeft = new HashMap<>();
-    private final Map<Total, Long> bytesLacking = new TreeMap<>();
+    /// What is left of one limit.
+    private static final class Budget {
+        long left;
+        long lacking;
+
+        Budget(long limit, long used) {
+            left = limit == 0 ? Long.MAX_VALUE / 2 : limit - used;
+        }
+
+        void take(long amount) {
+            left -= amount;
+            if (amount > 0) {
+                lacking = Math.max(lacking, -left);
+            }
+        }
+    }
+
+    private record Quota(Budget files, Budget bytes) {}
+
+    private final Map<Total, Quota> quotas = new TreeMap<>();
     private final Total project;
 
-    /// @param dir new files get its project
-    QuotaForecast(VolumeCommand command, Path dir) {
+    private QuotaForecast(VolumeCommand command, Path dir) {
         project = new Total(Kind.PROJECT, command.statMore(dir).getProject());
         for (var counts : command.totals(dir, new Total(Kind.USER, 0), project, true)) {
             var owner = Total.of(counts);
-            if (counts.getLimits().getHardBlocks() > 0) {
-                bytesLeft.put(owner, (counts.getLimits().getHardBlocks() - owner.size(counts::getCounts)) * VolumeCommand.BLOCK);
-            }
+            var limits = counts.getLimits();
+            quotas.put(owner, new Quota(new Budget(limits.getHardFiles(), counts.getCounts(Total.FILES)),
+                    new Budget(limits.getHardBlocks() * VolumeCommand.BLOCK, owner.size(counts::getCounts) * VolumeCommand.BLOCK)));
         }
     }
 
-    void charge(int uid, int gid, long bytes) {
-        var user = new Total(Kind.USER, Integer.toUnsignedLong(uid));
-        for (var owner : List.of(user, new Total(Kind.GROUP, Integer.toUnsignedLong(gid)), project)) {
-            Long left = bytesLeft.computeIfPresent(owner, (_, before) -> before - bytes);
-            if (left != null && left < 0 && bytes > 0) {
-                bytesLacking.merge(owner, -left, Math::max);
+    /// Says which quota would stop the plan.
+    ///
+    /// @param dir new files get its project
+    static Optional<String> excess(VolumeCommand command, Path dir, RestorePlan plan) {
+        var forecast = new QuotaForecast(command, dir);
+        plan.forEach(early -> forecast.charge(early.getFreed(), -1), step -> {
+            forecast.charge(step.getAdded(), 1);
+            if (step.getAction() != Action.REPLACE || !plan.removesFirst()) {
+                forecast.charge(step.getFreed(), -1);
+            }
+        });
+        for (var entry : forecast.quotas.entrySet()) {
+            var quota = entry.getValue();
+            if (quota.bytes.lacking > 0 || quota.files.lacking > 0) {
+                return Optional.of("the quota of %s is %s too small".formatted(entry.getKey().text(),
+                        quota.bytes.lacking > 0 ? Bytes.human(quota.bytes.lacking) : quota.files.lacking + " files"));
             }
         }
+        return Optional.empty();
     }
 
-    Optional<String> excess() {
-        return bytesLacking.entrySet().stream().findFirst()
-                .map(lack -> "the quota of %s is %s too small".formatted(lack.getKey().text(), Bytes.human(lack.getValue())));
+    private void charge(RestoreStep.Usage usage, int sign) {
+        var user = new Total(Kind.USER, Integer.toUnsignedLong(usage.getUid()));
+        for (var owner : List.of(user, new Total(Kind.GROUP, Integer.toUnsignedLong(usage.getGid())), project)) {
+            var quota = quotas.get(owner);
+            if (quota != null) {
+                quota.files.take(sign * usage.getFiles());
+                quota.bytes.take(sign * usage.getBytes());
+            }
+        }
     }
 }

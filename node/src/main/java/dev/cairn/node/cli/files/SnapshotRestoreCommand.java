@@ -1,33 +1,39 @@
 package dev.cairn.node.cli.files;
 
+import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.maintenance.repair.ScratchFile;
-import dev.cairn.maintenance.restore.TreeRestore;
+import dev.cairn.maintenance.restore.RestoreAborted;
+import dev.cairn.maintenance.restore.RestoreExecutor;
+import dev.cairn.maintenance.restore.RestorePlan;
+import dev.cairn.maintenance.restore.RestorePlanner;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.cli.VolumePath;
 import dev.cairn.node.config.Advice;
 import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.DiffSnapshots;
+import dev.cairn.proto.DiffSnapshotsReply.What;
+import dev.cairn.proto.RestoreStep;
+import dev.cairn.proto.RestoreStep.Action;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotRestored;
 import dev.cairn.proto.SyncMount;
 import dev.cairn.text.Bytes;
-import dev.cairn.text.Reason;
 import dev.cairn.tier.store.Catalogue;
+import dev.cairn.transaction.UndoSnapshots;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Instant;
-import java.time.ZoneOffset;
-import java.time.format.DateTimeFormatter;
 import java.util.Locale;
-import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.NullMarked;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -36,22 +42,23 @@ import picocli.CommandLine.Parameters;
 @Command(name = "restore",
         description = {"Puts a file or a directory back in place, as a snapshot has it.", "",
             "It works with your own rights, and touches only what differs. Changed files are overwritten, and newer names stay.",
-            "An interrupted restore can be repeated. For root it first makes a snapshot, from which the restore can be undone."})
+            "It first makes a snapshot, from which the restore can be undone. Files that are open for writing or change meanwhile",
+            "are left alone and named. An interrupted restore can be repeated."})
 @NullMarked
-final class SnapshotRestoreCommand extends VolumeCommand.Printing implements TreeRestore.Listener {
-    private static final DateTimeFormatter UNDO_NAME =
-            DateTimeFormatter.ofPattern("'before-restore-'yyyy-MM-dd'T'HHmmss.SSS", Locale.ROOT).withZone(ZoneOffset.UTC);
-
+final class SnapshotRestoreCommand extends VolumeCommand.Printing implements RestoreExecutor.Listener {
     @Parameters(index = "0", paramLabel = "NAME", description = "The snapshot's name.")
     String name = "";
 
     @Parameters(index = "1", paramLabel = "PATH", description = "A file or directory of the mount, which may be gone.")
     Path given = Path.of("");
 
-    @Option(names = "--delete", description = "Also delete what the snapshot does not have.")
+    @Option(names = "--delete", description = "Also delete what the snapshot does not have, and rename moved files back.")
     boolean deletes;
 
-    @Option(names = "--no-snapshot", description = "As root, make no snapshot first. The restore cannot be undone then.")
+    @Option(names = "--allow-missing", description = "The snapshot need not have PATH. With --delete, PATH is deleted then.")
+    boolean allowsMissing;
+
+    @Option(names = "--no-snapshot", description = "Make no snapshot first. The restore cannot be undone then.")
     boolean withoutSnapshot;
 
     @Mixin
@@ -60,10 +67,8 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Tre
     private final SnapshotRestored.Builder result = SnapshotRestored.newBuilder();
     private final AtomicLong examined = new AtomicLong();
     private final AtomicLong copiedBytes = new AtomicLong();
-    private @Nullable QuotaForecast quotas;
     private long conflicts;
     private long lackingRights;
-    private boolean applies;
 
     @Override
     public void run() throws IOException {
@@ -72,12 +77,16 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Tre
         if (Files.getFileStore(path.root()).isReadOnly()) {
             throw new CommandFailure(path.root() + " is mounted read-only: use a writable mount");
         }
-        try (var scratch = new ScratchFile(Catalogue.SCRATCH)) {
-            var restore = new TreeRestore(snapshot, path.root(), path.names(), deletes, scratch, this);
-            plan(restore, path);
-            if (!dryRun.stops(this) && changes() > 0) {
-                apply(restore, path);
-            }
+        path.requireLinksAsIn(snapshot, environment().cwd().resolve(given));
+        var scope = new RestorePlan.Scope(snapshot, path.root(), path.names(), deletes, allowsMissing);
+        say("path", shown(path.live()));
+        var shortage = restore(scope, path, deletes);
+        // Newer names stay unless there is no room for both.
+        if (shortage.isPresent() && !deletes) {
+            shortage = restore(scope, path, true);
+        }
+        if (shortage.isPresent()) {
+            throw new CommandFailure("nothing has been changed: " + shortage.get() + moveAdvice(path));
         }
         if (json) {
             json(result);
@@ -87,105 +96,177 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Tre
         }
     }
 
-    private void plan(TreeRestore restore, VolumePath path) throws IOException {
-        quotas = new QuotaForecast(this, path.nearestReadableDirectory());
+    /// Returns why there is no room for the plan, if so.
+    private Optional<String> restore(RestorePlan.Scope scope, VolumePath path, boolean moves) throws IOException {
+        try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch)) {
+            makePlan(plan, moves);
+            var shortage = conflicts > 0 ? Optional.<String>empty() : fit(plan, path);
+            if (shortage.isEmpty()) {
+                show(plan);
+                if (!dryRun.stops(this) && changes() > 0) {
+                    apply(plan, path);
+                }
+            }
+            return shortage;
+        } catch (RestoreAborted e) {
+            throw new CommandFailure(String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    private void makePlan(RestorePlan plan, boolean moves) throws IOException {
+        examined.set(0);
         try {
             progress().during(() -> "comparing: " + examined + " files", () -> {
-                restore.plan();
+                new RestorePlanner(plan, moves, examined::incrementAndGet).plan();
                 return true;
             });
         } catch (NoSuchFileException e) {
             throw new CommandFailure("snapshot %s does not have %s: 'cairn snapshot list DIR' shows the others".formatted(name, given), e);
         }
-        if (conflicts > 0) {
-            throw new CommandFailure("nothing has been changed, because of the " + conflicts + " files above");
-        }
+        result.clear();
+        plan.forEach(_ -> {}, this::done);
+    }
+
+    private Optional<String> fit(RestorePlan plan, VolumePath path) throws IOException {
         // The blocks of replaced files do not count, because a snapshot may hold them.
         long freeBytes = Files.getFileStore(path.root()).getUsableSpace();
         if (result.getCopiedBytes() > freeBytes) {
-            throw new CommandFailure("nothing has been changed: the restore needs %s, and %s is free; make room, or restore a part"
+            return Optional.of("the restore needs %s, and %s is free; make room, or restore a part"
                     .formatted(Bytes.human(result.getCopiedBytes()), Bytes.human(freeBytes)));
         }
-        quotas.excess().ifPresent(why -> {
-            throw new CommandFailure("nothing has been changed: " + why + "; delete files, have it raised, or restore a part");
-        });
-        say("plan", changes() == 0 ? "nothing to restore" : "create %d, replace %d, update %d, delete %d; copy %s");
+        var dir = path.nearestReadableDirectory();
+        if (QuotaForecast.excess(this, dir, plan).isEmpty()) {
+            return Optional.empty();
+        }
+        plan.removeFirst();
+        return QuotaForecast.excess(this, dir, plan).map(why -> why + "; delete files, have it raised, or restore a part");
     }
 
-    private void apply(TreeRestore restore, VolumePath path) throws IOException {
-        long files = examined.getAndSet(0);
-        var bytes = Bytes.human(result.getCopiedBytes());
-        result.clear();
-        if (Libc.effectiveUid() == 0 && !withoutSnapshot) {
-            makeUndoSnapshot(path);
+    /// A restore changes no name outside its path, so it can only tell what has been moved there.
+    private String moveAdvice(VolumePath path) {
+        var question = DiffSnapshots.newBuilder().setFromNr(SnapshotCommand.named(this, path.snapshots(), name).getNr());
+        path.names().forEach(part -> question.addPath(ByteString.copyFrom(FileNames.bytes(part))));
+        do {
+            var page = ask(path.snapshots(), request -> request.setDiffSnapshots(question)).getDiffSnapshots();
+            for (var row : page.getRowsList().stream().filter(one -> one.getWhat() == What.RENAMED).toList()) {
+                var now = path.root().resolve(FileNames.path(row.getPath().toByteArray()));
+                var then = path.root().resolve(FileNames.path(row.getOldPath().toByteArray()));
+                if (!now.startsWith(path.live()) && Files.notExists(then, LinkOption.NOFOLLOW_LINKS)) {
+                    return "; what was moved away needs no room: 'mv -nT %s %s'".formatted(Advice.quote(now), Advice.quote(then));
+                }
+            }
+            question.setFirstIno(page.getNextIno());
+        } while (question.getFirstIno() != 0);
+        return "";
+    }
+
+    private void show(RestorePlan plan) {
+        plan.forEach(_ -> {}, step -> {
+            var path = RestorePlan.path(step);
+            if (step.getAction() == Action.SKIP || step.getAction() == Action.CONFLICT) {
+                complain(path, "cannot be restored", step.getDetail());
+            } else if (dryRun.wanted ? step.getAction() != Action.FINISH
+                    : conflicts == 0 && (step.getBesideRestored() || step.getAction() == Action.MOVE)) {
+                var detail = step.getBesideRestored() ? "newer than the restored files beside it" : step.getDetail();
+                (json ? environment().err() : environment().out()).printf("%-10s %s%s%n", step.getAction().name().toLowerCase(Locale.ROOT),
+                        shown(path), detail.isEmpty() ? "" : "\t" + SnapshotDiffCommand.escaped(detail));
+            }
+            if (step.getLacksRights()) {
+                lacksRights(path);
+            }
+        });
+        if (conflicts > 0) {
+            throw new CommandFailure("nothing has been changed, because of the " + result.getFailed() + " files above");
         }
-        applies = true;
-        progress().during(() -> "restoring: %s of %d files, %s of %s".formatted(examined, files, Bytes.human(copiedBytes.get()), bytes),
+        if (!plan.knowsWriters()) {
+            progress().warn("nodes of version 0.5 and earlier do not tell which files are open: stop the writers on their machines");
+        }
+        if (plan.removesFirst()) {
+            say("quota", "has no room for both versions, so files are removed before the earlier ones come back");
+        }
+        say("plan", changes() == 0 ? "nothing to restore" : counts("create %d, replace %d, update %d, delete %d%s; copy %s", "move"));
+    }
+
+    private void apply(RestorePlan plan, VolumePath path) throws IOException {
+        long steps = changes();
+        var bytes = Bytes.human(result.getCopiedBytes());
+        boolean onlyCreates = steps == result.getCreated();
+        result.clear();
+        var executor = new RestoreExecutor(plan, withoutSnapshot ? 0 : makeUndoSnapshot(path, onlyCreates), this);
+        progress().during(() -> "restoring: %d of %d files, %s of %s".formatted(changes(), steps, Bytes.human(copiedBytes.get()), bytes),
                 () -> {
-                    restore.apply();
+                    executor.run(path.nearestReadableDirectory());
                     return true;
                 });
         ask(path.nearestReadableDirectory(), request -> request.setSyncMount(SyncMount.getDefaultInstance()));
-        say("restored", "created %d, replaced %d, updated %d, deleted %d; copied %s");
+        say("restored", counts("created %d, replaced %d, updated %d, deleted %d%s; copied %s", "moved"));
         if (lackingRights > 1) {
-            progress().warn("the same holds for " + (lackingRights - 1) + " more files");
+            progress().warn((lackingRights - 1) + " more files had or have another owner or project");
         }
     }
 
-    private void makeUndoSnapshot(VolumePath path) {
-        var undo = UNDO_NAME.format(Instant.now());
+    /// Returns the snapshot's number, or 0 if the restore can do without it.
+    private int makeUndoSnapshot(VolumePath path, boolean onlyCreates) {
+        var undo = UndoSnapshots.name(Instant.now(), Libc.effectiveUid());
+        SnapshotInfo made;
         try {
             var create = ChangeSnapshots.Create.newBuilder().setName(undo);
-            SnapshotCommand.change(this, path.snapshots(), ChangeSnapshots.newBuilder().setCreate(create));
+            made = SnapshotCommand.change(this, path.snapshots(), ChangeSnapshots.newBuilder().setCreate(create)).getSnapshot();
         } catch (CommandFailure e) {
+            if (onlyCreates) {
+                progress().warn(advice().complete("the restore only adds files, and goes on without a snapshot (" + e.getMessage() + ")"));
+                return 0;
+            }
             throw new CommandFailure("nothing has been changed, because no snapshot can be made first (" + e.getMessage()
                     + "); --no-snapshot goes on without one", e);
         }
         result.setUndoSnapshot(undo);
-        if (!json) {
-            print("snapshot   %s has the present state, until you delete it", undo);
-            if (Files.exists(path.live(), LinkOption.NOFOLLOW_LINKS)) {
-                print("to undo    'cairn snapshot restore --delete %s %s'", undo, Advice.quote(path.live()));
-            }
-            environment().out().flush();
+        say("snapshot", undo + " has the present state, "
+                + (Libc.effectiveUid() == 0 ? "until you delete it" : "for " + UndoSnapshots.OF_USERS_KEPT.toDays() + " days"));
+        // The restore also makes the missing directories above the path.
+        var top = path.root();
+        for (var part : path.names()) {
+            top = Files.isDirectory(top, LinkOption.NOFOLLOW_LINKS) ? top.resolve(part) : top;
         }
+        say("to undo", (Files.exists(top, LinkOption.NOFOLLOW_LINKS) ? "'cairn snapshot restore --delete %s %s'"
+                : "'cairn snapshot restore --delete --allow-missing %s %s'").formatted(undo, Advice.quote(top)));
+        return made.getNr();
     }
 
     private long changes() {
-        return result.getCreated() + result.getReplaced() + result.getUpdated() + result.getDeleted();
+        return result.getCreated() + result.getReplaced() + result.getUpdated() + result.getDeleted() + result.getMoved();
     }
 
-    private void say(String label, String counts) {
+    private String counts(String format, String move) {
+        return format.formatted(result.getCreated(), result.getReplaced(), result.getUpdated(), result.getDeleted(),
+                result.getMoved() == 0 ? "" : ", " + move + " " + result.getMoved(), Bytes.human(result.getCopiedBytes()));
+    }
+
+    private void say(String label, String text) {
         if (!json) {
-            print("%-10s " + counts, label, result.getCreated(), result.getReplaced(), result.getUpdated(), result.getDeleted(),
-                    Bytes.human(result.getCopiedBytes()));
+            print("%-10s %s", label, text);
             environment().out().flush();
         }
     }
 
+    private static String shown(Path path) {
+        return SnapshotDiffCommand.escaped(FileNames.text(path));
+    }
+
     @Override
-    public void step(TreeRestore.Action action, Path path, long bytes) {
-        result.setCopiedBytes(result.getCopiedBytes() + bytes);
-        switch (action) {
+    public void done(RestoreStep step) {
+        result.setCopiedBytes(result.getCopiedBytes() + step.getCopyBytes());
+        conflicts += step.getAction() == Action.CONFLICT ? 1 : 0;
+        switch (step.getAction()) {
             case CREATE -> result.setCreated(result.getCreated() + 1);
             case REPLACE -> result.setReplaced(result.getReplaced() + 1);
             case UPDATE -> result.setUpdated(result.getUpdated() + 1);
             case DELETE -> result.setDeleted(result.getDeleted() + 1);
+            case MOVE -> result.setMoved(result.getMoved() + 1);
             case KEEP -> result.setKept(result.getKept() + 1);
+            case SKIP, CONFLICT -> result.setFailed(result.getFailed() + 1);
+            case FINISH, UNRECOGNIZED -> { }
         }
-        if (dryRun.wanted && !json) {
-            print("%-10s %s", action.name().toLowerCase(Locale.ROOT), SnapshotDiffCommand.escaped(FileNames.text(path)));
-        }
-    }
-
-    @Override
-    public void charged(int uid, int gid, long bytes) {
-        Objects.requireNonNull(quotas).charge(uid, gid, bytes);
-    }
-
-    @Override
-    public void examined() {
-        examined.incrementAndGet();
     }
 
     @Override
@@ -196,17 +277,18 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Tre
     @Override
     public void lacksRights(Path path) {
         if (lackingRights++ == 0) {
-            progress().warn(FileNames.text(path) + " had or has another owner or project, so only root can restore all its attributes");
+            progress().warn(shown(path) + " had or has another owner or project, so only root can restore all its attributes");
         }
     }
 
     @Override
-    public void failed(Path path, IOException why) {
-        conflicts += why instanceof TreeRestore.Conflict ? 1 : 0;
+    public void failed(Path path, String why) {
         result.setFailed(result.getFailed() + 1);
+        complain(path, "was not restored", why);
+    }
+
+    private void complain(Path path, String what, String why) {
         failIf(true);
-        // The restore reaches files through descriptors, whose paths would tell the reader nothing.
-        environment().err().printf("%s: %s %s: %s%n", spec.qualifiedName(), SnapshotDiffCommand.escaped(FileNames.text(path)),
-                applies ? "was not restored" : "cannot be restored", Reason.of(why).replaceFirst("(?s).*/proc/self/fd/.*?: ", ""));
+        environment().err().printf("%s: %s %s: %s%n", spec.qualifiedName(), shown(path), what, SnapshotDiffCommand.escaped(why));
     }
 }
