@@ -15,10 +15,9 @@ import org.jspecify.annotations.NullMarked;
 public final class Terms {
     private static final String FILE = "terms";
     private static final Duration LAG_LIMIT = Duration.ofHours(1);
-    /// A timer counts as weekly until its runs span a week. Fewer runs may have been trials by hand, or lack a weekend.
-    private static final Duration WEEK = Duration.ofDays(7);
-    private static final Duration TIMER_PAUSE_MIN = Duration.ofDays(1);
-    /// The recorded runs span more than a week, so they include the pause of a weekend.
+    /// A nightly timer may be half a day late. A rarer one needs `copy.warn-after`, because a guess would hide a stall for days.
+    private static final Duration TIMER_LAG_LIMIT = Duration.ofHours(36);
+    /// Two runs so far apart show a timer. Nodes of version 0.5 want the runs of more than a week.
     private static final Duration RUNS_APART = Duration.ofHours(12);
     private static final int RUNS_MAX = 16;
     /// An agent that runs for a shorter time, perhaps to stage files, has not replaced the timer.
@@ -83,18 +82,6 @@ public final class Terms {
         if (terms.getWarnAfterSec() != 0) {
             return terms.getWarnAfterSec();
         }
-        var runs = terms.getSingleRunsSecList();
-        if (!isFromTimer(terms)) {
-            return LAG_LIMIT.toSeconds();
-        }
-        long pause = (runs.getLast() - runs.getFirst() < WEEK.toSeconds() ? WEEK : TIMER_PAUSE_MIN).toSeconds();
-        long longest = 0;
-        for (int i = 1; i < runs.size(); i++) {
-            long between = runs.get(i) - runs.get(i - 1);
-            // A single pause of over a week was an outage, and must not hide the next one.
-            pause = Math.max(pause, Math.min(between, Math.max(longest, WEEK.toSeconds())));
-            longest = Math.max(longest, between);
-        }
-        return pause * 3 / 2;
+        return (isFromTimer(terms) ? TIMER_LAG_LIMIT : LAG_LIMIT).toSeconds();
     }
 }

@@ -128,14 +128,14 @@ class BacklogTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"7", "1 7 7 7 7 7 7 7 7 7 7 7", "1 1 1 1 3"})
-    void a_timer_raises_no_alarm_until_it_stops(String pausesInDays) throws IOException {
+    void a_rare_timer_with_its_own_limit_raises_no_alarm_until_it_stops(String pausesInDays) throws IOException {
         var pauses = pausesInDays.split(" ", -1);
         for (int run = 0; run < 12; run++) {
-            start("verify.every = 5 days, history { keep = 30 days, lock = compliance }", true);
+            start("copy.warn-after = 8 days, verify.every = 5 days, history { keep = 30 days, lock = compliance }", true);
             volume.write("file");
             assertThat(findingsAfter(Duration.ofDays(Long.parseLong(pauses[run % pauses.length])))).as("after run %d", run).isEmpty();
         }
-        assertThat(findingsAfter(Duration.ofDays(4))).contains(TierFinding.BEHIND);
+        assertThat(findingsAfter(Duration.ofDays(8))).contains(TierFinding.BEHIND);
         assertThat(findingsAfter(Duration.ofDays(7))).contains(TierFinding.VERIFY_OVERDUE);
     }
 
@@ -227,19 +227,17 @@ class BacklogTest {
     }
 
     @Test
-    void only_a_run_that_succeeds_teaches_a_longer_pause() throws IOException {
-        start("", true);
-        volume.write("file");
-        assertThat(findingsAfter(Duration.ofDays(14))).containsExactly(TierFinding.BEHIND);
-        agent = new Jobs(TierContext.of(volume, TIER, store, () -> now, random), () -> Policy.parse("bucket.url = \"s3://model\""), true,
-                _ -> {});
-        assertThat(findingsAfter(Duration.ZERO)).containsExactly(TierFinding.BEHIND);
-        start("", true);
-        volume.write("file");
-        assertThat(findingsAfter(Duration.ofDays(14))).as("after one outage").containsExactly(TierFinding.BEHIND);
-        start("", true);
-        volume.write("file");
-        assertThat(findingsAfter(Duration.ofDays(14))).isEmpty();
+    void a_stall_shows_within_two_days_after_a_first_run_and_after_outages() throws IOException {
+        for (int outage = 0; outage < 3; outage++) {
+            start("", true);
+            volume.write("file");
+            assertThat(findingsAfter(Duration.ofHours(35))).isEmpty();
+            assertThat(findingsAfter(Duration.ofHours(2))).containsExactly(TierFinding.BEHIND);
+            now = now.plus(Duration.ofDays(14));
+            agent = new Jobs(TierContext.of(volume, TIER, store, () -> now, random), () -> Policy.parse("bucket.url = \"s3://model\""),
+                    true, _ -> {});
+            assertThat(findingsAfter(Duration.ZERO)).as("after a run that has only begun").containsExactly(TierFinding.BEHIND);
+        }
     }
 
     @Test
