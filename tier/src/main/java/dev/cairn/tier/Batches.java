@@ -381,6 +381,11 @@ public final class Batches {
         return count;
     }
 
+    /// Up to where changes have been shared out.
+    public SharedOut cursor() throws IOException {
+        return read(state, 0);
+    }
+
     /// No batch of this tier has a lower number.
     public long firstNumber() throws IOException {
         return state.createdSeconds(PLACE);

@@ -56,6 +56,11 @@ public final class BucketUsers {
         return volumes;
     }
 
+    /// Changes when a volume registers or is declared gone. Unlike [#others], it does not list the catalogues.
+    public List<Map<String, Instant>> markers() throws StoreException {
+        return List.of(markers(false), markers(true));
+    }
+
     /// The volumes that an operator has declared gone.
     public Set<String> forgotten() throws StoreException {
         return markers(true).keySet();

@@ -4,6 +4,7 @@ import dev.cairn.text.Bytes;
 import dev.cairn.tier.AgentStatus;
 import dev.cairn.tier.AgentStatus.Task;
 import dev.cairn.tier.Batches;
+import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.Core;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.SettingsBackup;
@@ -25,7 +26,10 @@ import dev.cairn.tier.reclaim.Releaser;
 import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
@@ -51,6 +55,8 @@ public final class Jobs implements Core.Worker<Event, Effect> {
     /// Null unless the agent runs once.
     private final SingleRun single;
     private boolean releasing;
+    /// Finding the store's other users lists every catalogue, so upkeep repeats that only when these have changed.
+    private volatile List<Map<String, Instant>> seenMarkers = List.of();
     /// Batches that were as long as they can be: more changes wait behind them.
     private final AtomicLong longBatches = new AtomicLong();
 
@@ -188,7 +194,12 @@ public final class Jobs implements Core.Worker<Event, Effect> {
         keep.refresh();
         new Expiry(context).round(keep.deleted());
         var sweep = new BucketSweep(context);
-        if (!sweep.isShared() && !once) {
+        var markers = new BucketUsers(context.store(), context.volume().id()).markers();
+        if (!markers.equals(seenMarkers)) {
+            sweep.isShared();
+            seenMarkers = markers;
+        }
+        if (!once) {
             sweep.lookIfDue();
         }
         if (!once) {

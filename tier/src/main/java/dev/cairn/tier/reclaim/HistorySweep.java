@@ -40,10 +40,8 @@ import org.h2.mvstore.MVStoreException;
 public final class HistorySweep {
     private static final String LAST = TierDirectory.HISTORY;
     private static final String REQUESTED = "history-changed";
-    private static final Duration EVERY = Duration.ofDays(1);
-    /// A requested pass waits so many times as long as the last one took.
-    private static final int REST_FACTOR = 100;
-    private static final long SHORT_PASS_MILLIS = 10_000;
+    private static final String UNLOCKED = "history-unlocked";
+    private static final Duration RETRY_MAX = Duration.ofDays(1);
     private static final int KEYS_AT_ONCE = 1000;
 
     private final TierContext context;
@@ -61,7 +59,7 @@ public final class HistorySweep {
         return line.isEmpty() ? HistoryPass.getDefaultInstance() : Json.read(line, HistoryPass.newBuilder()).build();
     }
 
-    /// Asks for a pass before the daily one.
+    /// Asks for a pass, which [SweepRules] may defer.
     public static void request(TierContext context) throws IOException {
         if (!context.state().exists(REQUESTED)) {
             context.state().create(REQUESTED);
@@ -82,6 +80,7 @@ public final class HistorySweep {
                         policy.isCompliance());
             } catch (StoreException e) {
                 context.status().fails(AgentStatus.Task.LOCKING, "the history is not locked: " + e.getMessage());
+                context.state().create(UNLOCKED);
                 request(context);
             }
         }
@@ -103,7 +102,7 @@ public final class HistorySweep {
         if (!isDue(once)) {
             return;
         }
-        if (began < retryMillis && retryMillis - began <= EVERY.toMillis()) {
+        if (began < retryMillis && retryMillis - began <= RETRY_MAX.toMillis()) {
             throw failure;
         }
         context.state().create(LAST);
@@ -114,7 +113,10 @@ public final class HistorySweep {
             }
         } catch (IOException | MVStoreException | IllegalArgumentException e) {
             failure = new IOException("cannot look after the history: " + e.getMessage(), e);
-            retryMillis = began + Math.min(EVERY.toMillis(), 10 * (context.clock().millis() - began));
+            retryMillis = began + Math.min(RETRY_MAX.toMillis(), 10 * (context.clock().millis() - began));
+            if (context.history().get().locks()) {
+                context.state().create(UNLOCKED);
+            }
             request(context);
             throw failure;
         }
@@ -127,12 +129,10 @@ public final class HistorySweep {
             // One last pass deletes what an earlier policy has kept.
             return last.getKeepSec() != 0;
         }
-        long ageSeconds = Math.abs(context.nowSeconds() - last.getStartedSec());
-        boolean rested = ageSeconds * 1000 >= REST_FACTOR * last.getTookMs() || (once && last.getTookMs() < SHORT_PASS_MILLIS);
-        boolean requested = context.state().exists(REQUESTED) || context.status().trouble(AgentStatus.Task.LOCKING) != null;
-        return last.getKeepSec() != policy.keep().toSeconds() || needsSeal(last, policy, context.clock().instant())
-                || ageSeconds >= Math.min(EVERY.toSeconds(), policy.periodSeconds()) || (rested && requested)
-                || (rested && last.getFromSec() > context.nowSeconds() + EVERY.toSeconds() && !policy.isBehind(context.clock().instant()));
+        boolean unlocked = context.state().exists(UNLOCKED) || context.status().trouble(AgentStatus.Task.LOCKING) != null;
+        var since = new SweepRules.Since(context.batches().cursor().getNextBatch() - last.getNextBatch(), context.state().exists(REQUESTED),
+                unlocked);
+        return needsSeal(last, policy, context.clock().instant()) || SweepRules.isDue(last, since, policy, context.clock().instant(), once);
     }
 
     private static boolean needsSeal(HistoryPass last, HistoryPolicy policy, Instant now) {
@@ -163,7 +163,8 @@ public final class HistorySweep {
 
         Pass() throws IOException {
             last = last(context.state());
-            pass.putAllForgottenSec(last.getForgottenSecMap())
+            pass.putAllForgottenSec(last.getForgottenSecMap()).setNextBatch(context.batches().cursor().getNextBatch())
+                    .setOldestEndSec(now.getEpochSecond())
                     .setFormerLocksUntilSec(policy.locks() ? 0 : Math.max(last.getLockedUntilSec(), last.getFormerLocksUntilSec()));
         }
 
@@ -171,6 +172,7 @@ public final class HistorySweep {
             // A tier that has only been filled has nothing to count or delete.
             if (last.getStartedSec() != 0 || policy.locks() || context.state().exists(REQUESTED)) {
                 context.state().delete(REQUESTED);
+                context.state().delete(UNLOCKED);
                 try (var opened = CatalogueTree.ofVersions(Catalogue.SCRATCH)) {
                     tree = opened;
                     needed = tree.scratchMap("needed");
@@ -226,6 +228,7 @@ public final class HistorySweep {
                     if (copy != null && seen.add(copy)) {
                         needed.merge(copy.object(), span.endMillis(), Math::max);
                         if (span.endMillis() != Timeline.NEVER) {
+                            expiresAfter(span.endMillis());
                             pass.setVersions(pass.getVersions() + 1).setBytes(pass.getBytes() + copy.storedBytes());
                         }
                     }
@@ -233,6 +236,10 @@ public final class HistorySweep {
                 // Dropping a line rewrites the whole catalogue, so expired lines gather for the kept time.
                 hasStaleLines |= timeline.expiredMillis() <= horizonMillis - policy.keep().toMillis();
             }
+        }
+
+        private void expiresAfter(long endMillis) {
+            pass.setOldestEndSec(Math.min(pass.getOldestEndSec(), endMillis / 1000));
         }
 
         /// Between two renewals it locks the recent lines again, because their agent may have been killed or refused.
@@ -310,6 +317,10 @@ public final class HistorySweep {
                 new Collector(context).ask(keys, context.volume().tiers(), users()).candidates()
                         .forEach(key -> unused.put(key, unnamed.get(key)));
             }
+            if (!unnamed.isEmpty()) {
+                // A snapshot, a lock or a refusal may keep these objects, and nothing announces its end.
+                expiresAfter(0);
+            }
             return unused;
         }
 
@@ -323,6 +334,9 @@ public final class HistorySweep {
             for (var tenure : tenures) {
                 long seen = Math.max(last.getForgottenSecOrDefault(tenure.volume(), seconds), tenure.until().getEpochSecond());
                 pass.putForgottenSec(tenure.volume(), Math.min(seconds, seen));
+                if (seen * 1000 > expiredMillis) {
+                    expiresAfter(seen * 1000);
+                }
             }
             return object -> tenures.stream()
                     .filter(tenure -> (tenure.from().equals(Instant.MIN) && ObjectKeys.batch(object.key()) < firstOwn)

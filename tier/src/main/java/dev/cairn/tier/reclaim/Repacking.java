@@ -52,10 +52,9 @@ public final class Repacking {
     /// Looks at the packs that files of this batch have left. Repacking only saves space, so a refusal of the store ends nothing else.
     public void repack(Batch batch, BucketUsers users) throws IOException {
         var old = batch.loose.stream().filter(object -> ObjectKeys.isPack(object) && !Batches.exists(context.state(), ObjectKeys.batch(object))).toList();
-        if (old.isEmpty() || !users.others().isEmpty()) return;
         try {
             for (var pack : old) look(pack);
-            moveAll(batch);
+            if (!moving.isEmpty() && users.others().isEmpty()) moveAll(batch);
         } catch (StoreException e) {
             LOG.warn("packs are not repacked: {}", e.getMessage());
         }

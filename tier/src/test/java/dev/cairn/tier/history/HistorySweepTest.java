@@ -4,10 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.proto.CatalogueInode;
+import dev.cairn.text.Json;
+import dev.cairn.tier.Batches;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.HistoryPolicy;
@@ -18,6 +21,7 @@ import java.lang.foreign.MemorySegment;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.SplittableRandom;
 import org.junit.jupiter.api.BeforeEach;
@@ -32,6 +36,7 @@ class HistorySweepTest {
     private final ModelStore store = new ModelStore(() -> now);
     private TierContext context;
     private boolean replacesWhileListing;
+    private long reads;
 
     @BeforeEach
     void begin() throws IOException {
@@ -43,6 +48,7 @@ class HistorySweepTest {
                         copy(8);
                         copy(9);
                     }
+                    reads += method.getName().equals("read") ? 1 : 0;
                     return method.invoke(store, args);
                 });
         context = TierContext.of(volume, TIER, watched, () -> now, new SplittableRandom(1)).withHistory(() -> policy);
@@ -100,5 +106,49 @@ class HistorySweepTest {
         store.objects.remove("packs/2000.1");
         sweep();
         assertThat(HistorySweep.last(context.state()).getMissingObjects()).isEqualTo(1);
+    }
+
+    /// Returns the days, counted from 1, on which a pass has read the catalogue.
+    private List<Integer> daysWithPass(int days, int batchesPerDay) throws IOException {
+        var found = new ArrayList<Integer>();
+        for (int day = 1; day <= days; day++) {
+            now = now.plus(Duration.ofDays(1));
+            for (int i = 0; i < batchesPerDay; i++) {
+                context.batches().take(context.batches().add(List.of(Batches.changed(2)))).done();
+                HistorySweep.request(context);
+            }
+            long before = reads;
+            new HistorySweep(context).runIfDue(false);
+            if (reads > before) {
+                found.add(day);
+            }
+        }
+        return found;
+    }
+
+    @Test
+    void an_idle_tier_reads_its_catalogue_only_when_a_version_expires() throws IOException {
+        copy(1);
+        copy(2);
+        now = now.plus(Duration.ofDays(10));
+        sweep();
+        assertThat(daysWithPass(19, 0)).isEmpty();
+        assertThat(daysWithPass(25, 0)).containsExactly(1, 2);
+        assertThat(store.deleted).containsExactly("packs/2000.1");
+    }
+
+    @Test
+    void changes_pay_for_reading_a_large_catalogue() throws IOException {
+        copy(1);
+        daysWithPass(1, 1);
+        pretendCatalogueOf(49L << 30);
+        assertThat(daysWithPass(30, 10)).containsExactly(30);
+        pretendCatalogueOf(6 << 20);
+        assertThat(daysWithPass(4, 10)).containsExactly(4);
+    }
+
+    private void pretendCatalogueOf(long bytes) throws IOException {
+        var pass = HistorySweep.last(context.state()).toBuilder().setCatalogueBytes(bytes);
+        context.state().replace(TierDirectory.HISTORY, Json.sparse(pass));
     }
 }
