@@ -205,6 +205,14 @@ public final class MemoryVolume {
         };
     }
 
+    /// A volume with the same items, and without their blocks.
+    public MemoryVolume copyOfItems() {
+        var copy = new MemoryVolume(blocks, 1);
+        copy.items = new TreeMap<>(items);
+        copy.seq = seq;
+        return copy;
+    }
+
     /// A cheap commit for a history without crashes. Returns the seq that it has ended.
     public long endTransaction() {
         cutFiles.clear();

@@ -20,7 +20,8 @@ public final class AgentStatus {
 
     /// A task has its trouble until it has worked again.
     public enum Task {
-        POLICY, COPYING, UPLOADING, RELEASING, FREEING, EXPIRY, STAGING, THAWING, COUNTING, READING, VERIFYING, HISTORY, LOCKING, SETTINGS
+        POLICY, COPYING, UPLOADING, RELEASING, FREEING, EXPIRY, STAGING, THAWING, COUNTING, READING, VERIFYING, HISTORY, LOCKING, SETTINGS,
+        POINTS
     }
 
     public final AtomicLong copiedFiles = new AtomicLong(), copiedBytes = new AtomicLong(), releasedFiles = new AtomicLong(),

@@ -61,7 +61,7 @@ final class MountedFiles {
 
         @Override
         public void recordDigest(Runnable progress) throws IOException {
-            if (Digests.isWorthReading(file.size(), file.onlineBlocks(), file.offlineBlocks())) {
+            if (!volume.isSnapshot() && Digests.isWorthReading(file.size(), file.onlineBlocks(), file.offlineBlocks())) {
                 var digest = FileDigest.compute(fd, file.size(), progress);
                 requireNothingLost();
                 if (digest.isPresent()) {

@@ -1,7 +1,6 @@
 package dev.cairn.tier;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.admin.AdminIoctl;
@@ -15,6 +14,7 @@ import dev.cairn.linux.TreeCalls;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.CatalogueInode;
+import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.FailWaits;
 import dev.cairn.proto.ForgetDeleted;
 import dev.cairn.proto.GetSnapshots;
@@ -31,7 +31,6 @@ import dev.cairn.proto.Release;
 import dev.cairn.proto.SearchXattrs;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
-import dev.cairn.proto.Space;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.StatVolume;
@@ -45,6 +44,8 @@ import dev.cairn.proto.WalkXattrIndex;
 import dev.cairn.proto.WriteNotes;
 import dev.cairn.proto.XattrPosition;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.transaction.TemporarySnapshots;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.DirectoryIteratorException;
@@ -56,6 +57,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
+import java.util.function.Predicate;
 
 /// A volume as its mount offers it to any program: by files, [AdminIoctl] and [StagingFile].
 public final class MountedVolume implements Volume {
@@ -64,9 +66,12 @@ public final class MountedVolume implements Volume {
     public final Path root;
     private final int fd;
     private final FullVolume full;
+    /// What the kernel adds to the inode numbers of a snapshot; 0 for the live volume.
+    private final long nodePrefix;
     private volatile int format;
 
-    private MountedVolume(Path root, int fd) {
+    private MountedVolume(Path root, int fd, long nodePrefix) {
+        this.nodePrefix = nodePrefix;
         this.root = root;
         this.fd = fd;
         full = new FullVolume(root);
@@ -77,7 +82,7 @@ public final class MountedVolume implements Volume {
         var root = rootOf(dir);
         int fd = Libc.open(root.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
         if (fd < 0) throw new IOException("cannot open " + root + ": " + Libc.reason(-fd));
-        return new MountedVolume(root, fd);
+        return new MountedVolume(root, fd, 0);
     }
 
     static Path rootOf(Path dir) throws IOException {
@@ -318,11 +323,33 @@ public final class MountedVolume implements Volume {
     }
 
     @Override
+    public SnapshotInfo createSnapshot(String name) throws IOException {
+        var change = ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name));
+        var changed = get(AdminRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
+        if (!changed.getRefused().isEmpty()) throw new IOException(changed.getRefused());
+        return changed.getSnapshot();
+    }
+
+    @Override
+    public void deleteTemporarySnapshots(Predicate<SnapshotInfo> test) throws IOException {
+        for (var snapshot : snapshots().getSnapshotsList()) {
+            if (!TemporarySnapshots.isTemporary(snapshot) || !test.test(snapshot)) continue;
+            // The server refuses only a snapshot that is gone already.
+            var change = ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(snapshot.getName()));
+            get(AdminRequest.newBuilder().setChangeSnapshots(change));
+        }
+    }
+
+    boolean isSnapshot() {
+        return nodePrefix != 0;
+    }
+
+    @Override
     public Volume snapshot(SnapshotInfo snapshot) throws IOException {
         var dir = root.resolve(".snapshots").resolve(snapshot.getName());
         int opened = Libc.open(dir.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
         // Inode numbers in snapshots begin at 2^44.
-        if (opened >= 0 && Libc.stat(opened).stat().inode() >>> 44 != 0) return new MountedVolume(dir, opened);
+        if (opened >= 0 && Libc.stat(opened).stat().inode() >>> 44 != 0) return new MountedVolume(dir, opened, SnapshotNodes.prefix(snapshot.getNr()));
         if (opened >= 0) Libc.close(opened);
         if (snapshots().getSnapshotsList().stream().noneMatch(other -> other.getNr() == snapshot.getNr())) return null;
         throw new IOException("cannot open " + dir + ": if a file or directory of yours is called .snapshots, rename it");
@@ -350,8 +377,9 @@ public final class MountedVolume implements Volume {
                     if (answer.errno() != 0) throw new IOException("cannot look into " + path + ": " + Libc.reason(answer.errno()));
                     var found = answer.stat();
                     if (found.device() != self.device()) continue;
-                    if (found.isDirectory()) dirs.push(found.inode());
-                    var row = ListChangesReply.Row.newBuilder().setIno(found.inode()).setDir(dir).setPath(ByteString.copyFromUtf8(path + "/" + entry.getFileName()));
+                    long ino = isSnapshot() ? SnapshotNodes.ino(found.inode()) : found.inode();
+                    if (found.isDirectory()) dirs.push(ino);
+                    var row = ListChangesReply.Row.newBuilder().setIno(ino).setDir(dir).setPath(ByteString.copyFromUtf8(path + "/" + entry.getFileName()));
                     if (found.isFile() && !visitor.visit(row.build())) return;
                 }
             } catch (DirectoryIteratorException e) {
@@ -408,7 +436,7 @@ public final class MountedVolume implements Volume {
 
     /// @return a descriptor; -1 when the file is gone
     public int open(long ino, int flags) throws IOException {
-        int file = Libc.openInode(fd, ino, flags);
+        int file = Libc.openInode(fd, nodePrefix | ino, flags);
         if (file == -Errno.ESTALE.number() || file == -Errno.ENOENT.number()) return -1;
         if (file < 0) throw new IOException("cannot open inode " + ino + ": " + Libc.reason(-file)
                 + (file == -Libc.EPERM ? "; an agent needs CAP_DAC_READ_SEARCH, as root has it" : ""));

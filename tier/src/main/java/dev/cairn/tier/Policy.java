@@ -32,7 +32,7 @@ import java.util.stream.Stream;
 /// @param index see [Tier]
 /// @param warnings about doubtful values that an older version accepted, and how they are read now
 public record Policy(int index, Bucket bucket, Copying copy, Releasing release, Verifying verify, Duration keepDeleted,
-        HistoryPolicy history, List<String> warnings, SortedMap<String, Setting> settings) {
+        HistoryPolicy history, Duration pointEvery, List<String> warnings, SortedMap<String, Setting> settings) {
     /// @param json its value
     /// @param line the one that counts; 0 for a default
     public record Setting(String json, int line) {
@@ -40,6 +40,11 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         public String text() {
             return json.replaceFirst("^\"([\\w %.]+)\"$", "$1");
         }
+    }
+
+    /// A restore point lasts as long as the history, so a shorter history has none.
+    public boolean makesPoints() {
+        return history.keep().compareTo(pointEvery) > 0;
     }
 
     public boolean isWritten(String name) {
@@ -111,7 +116,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
     /// This policy, wanting copies in at least so many tiers.
     public Policy withCopies(int copies) {
         var stricter = new Releasing(release.after, release.keepFreePercent, Math.max(copies, release.copies), release.readsBack);
-        return new Policy(index, bucket, copy, stricter, verify, keepDeleted, history, warnings, settings);
+        return new Policy(index, bucket, copy, stricter, verify, keepDeleted, history, pointEvery, warnings, settings);
     }
 
     /// Means a file or directory and everything below it: by its path from the volume's root when there is a `/`, or by its name.
@@ -199,7 +204,8 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             var settings = new TreeMap<String, Setting>();
             config.entrySet().forEach(one -> settings.put(one.getKey(), new Setting(one.getValue().render(ConfigRenderOptions.concise()),
                     isSet(config, one.getKey()) ? one.getValue().origin().lineNumber() : 0)));
-            return new Policy(config.getInt("index"), bucket, copy, release, verify, keepDeleted, history, values.warnings(), settings);
+            return new Policy(config.getInt("index"), bucket, copy, release, verify, keepDeleted, history,
+                    values.snapshotInterval("history.point-every"), values.warnings(), settings);
         } catch (ConfigException e) {
             throw new Invalid(ConfigText.reason(e), e);
         } catch (IllegalArgumentException e) {
@@ -247,7 +253,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             release { after = never, keep-free = 10%, copies = 1, confirm = size }
             verify { every = never, read = 5%, rate = 50M }
             deleted { keep = 30 days }
-            history { keep = 0, lock = none }
+            history { keep = 0, lock = none, point-every = 1 day }
             """;
 
     /// Older agents refuse a setting that they do not know. So a policy has `key`, `id` and `compression` only if they must stay away.
@@ -305,6 +311,8 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             # With governance or compliance, the bucket's Object Lock guards the history against root on this volume.
             # Each lock lasts up to one and a half times history.keep, and nobody can end one in compliance mode.
             history.lock = none
+            # So often (or never) the tier gets a restore point: the whole volume at one moment. Agents before version 0.6 refuse this line.
+            # history.point-every = 1 day
             """;
 
     /// The text of a new tier's policy on a volume before format 4.

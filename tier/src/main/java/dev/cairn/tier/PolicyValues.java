@@ -59,6 +59,14 @@ final class PolicyValues {
         return interval;
     }
 
+    Duration snapshotInterval(String name) {
+        var interval = interval(name);
+        if (interval.toHours() == 0) {
+            warnings.add(complaint(name, "each takes one of the 524,287 snapshots that a volume can ever make; want an hour or more"));
+        }
+        return interval;
+    }
+
     /// @param endless what a lenient reader makes of a doubtful value; null for its literal meaning
     private Duration duration(String name, String text, String endless) {
         var alternative = endless == null ? "" : ", or " + endless;

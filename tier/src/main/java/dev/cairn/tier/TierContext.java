@@ -3,6 +3,7 @@ package dev.cairn.tier;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.HistoryPolicy;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.RestorePoints;
 import java.io.IOException;
 import java.time.InstantSource;
 import java.util.function.Supplier;
@@ -19,6 +20,14 @@ public record TierContext(Volume volume, Tier tier, ObjectStore store, Batches b
 
     public TierContext withHistory(Supplier<HistoryPolicy> policy) {
         return new TierContext(volume, tier, store, batches, status, clock, policy);
+    }
+
+    public TierContext withVolume(Volume other) {
+        return new TierContext(other, tier, store, batches, status, clock, history);
+    }
+
+    public RestorePoints points() throws IOException {
+        return new RestorePoints(store, volume.id());
     }
 
     public Catalogue catalogue() throws IOException {

@@ -18,6 +18,7 @@ import dev.cairn.proto.XattrPosition;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.util.List;
+import java.util.function.Predicate;
 
 /// A volume as agents use it. Files are called by their inode numbers, whatever their names are meanwhile. Every call may block.
 /// Lists and searches first have all mounts commit, so they show everything that was done before.
@@ -138,6 +139,11 @@ public interface Volume extends AutoCloseable {
 
     /// The schedule and the snapshots, the oldest first.
     SnapshotList snapshots() throws IOException;
+
+    SnapshotInfo createSnapshot(String name) throws IOException;
+
+    /// Deletes the snapshots of restore points that pass the test.
+    void deleteTemporarySnapshots(Predicate<SnapshotInfo> test) throws IOException;
 
     /// A snapshot's files and their names, for reading. Null when it has been deleted.
     Volume snapshot(SnapshotInfo snapshot) throws IOException;

@@ -71,6 +71,12 @@ public final class Changes {
         return asked.toBuilder().setAt(ChangesPlace.newBuilder().setHorizon(horizon).setSeq(Long.MAX_VALUE).setGone(gone)).build();
     }
 
+    /// Asks a snapshot for the inodes and the removed names from two seqs on. It has no horizon, since nothing changes there.
+    public static ListChanges toTheEnd(long changedFrom, long removedFrom) {
+        return ListChanges.newBuilder().setFrom(changedFrom).setAt(ChangesPlace.newBuilder().setHorizon(Long.MAX_VALUE - 2)
+                .setSeq(changedFrom).setGone(ByteString.copyFrom(Keys.removedFrom(removedFrom).toBytes()))).build();
+    }
+
     private ListChangesReply list() {
         long horizon = at.getHorizon();
         var goneAt = Key.of(at.getGone().toByteArray());

@@ -26,6 +26,7 @@ public final class ClusterConditions {
                     Name.CONVERSION_STALLED, Name.DATA_UNREADABLE);
     /// Every node has these from the server or the volume, and puts its own paths into the commands.
     private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.COPY_DAMAGED, Name.NO_AGENT,
+            Name.TIER_POINT_OVERDUE,
             Name.TIER_BEHIND, Name.TIER_UNPROTECTED, Name.TIER_MISSING, Name.VERIFY_OVERDUE, Name.LOCKS_EXPIRING, Name.HISTORY_EXPIRY);
 
     private ClusterConditions() {}

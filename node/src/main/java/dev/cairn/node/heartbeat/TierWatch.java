@@ -135,6 +135,7 @@ final class TierWatch implements AutoCloseable {
                 case UNPROTECTED -> Condition.Name.TIER_UNPROTECTED;
                 case VERIFY_OVERDUE -> Condition.Name.VERIFY_OVERDUE;
                 case LOCKS_EXPIRING -> Condition.Name.LOCKS_EXPIRING;
+                case POINT_OVERDUE -> Condition.Name.TIER_POINT_OVERDUE;
             }, finding.what(tier.name(), standing), finding.action(tier.name())));
         }
     }

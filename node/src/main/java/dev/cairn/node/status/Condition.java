@@ -144,6 +144,8 @@ public record Condition(Name name, String what, String action) {
         TIER_BEHIND(Severity.WARNING, TierFinding.BEHIND.action("NAME")),
         /// Files have changed during every attempt to copy them, for longer than `copy.warn-after`.
         TIER_UNPROTECTED(Severity.WARNING, TierFinding.UNPROTECTED.action("NAME")),
+        /// A tier has completed no restore point for twice `history.point-every`.
+        TIER_POINT_OVERDUE(Severity.WARNING, TierFinding.POINT_OVERDUE.action("NAME")),
         /// Files have copies in a tier whose policy is gone.
         TIER_MISSING(Severity.WARNING, "'cairn tier add NAME URL DIR' with the tier's old name and store brings it back; then check its policy"),
         /// A tier has not been verified for twice `verify.every`.

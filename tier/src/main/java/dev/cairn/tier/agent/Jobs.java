@@ -17,6 +17,7 @@ import dev.cairn.tier.agent.Schedule.Run;
 import dev.cairn.tier.copy.Copier;
 import dev.cairn.tier.copy.KeptInodes;
 import dev.cairn.tier.copy.ObjectLocks;
+import dev.cairn.tier.copy.PointMaker;
 import dev.cairn.tier.health.Terms;
 import dev.cairn.tier.reclaim.BucketSweep;
 import dev.cairn.tier.reclaim.Expiry;
@@ -47,6 +48,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
     private final boolean once;
     private final Consumer<Duration> pause;
     private final Copier copier;
+    private final PointMaker points;
     private final HistorySweep history;
     private final KeepTimes keep;
     private final SettingsBackup settings;
@@ -71,6 +73,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
         this.pause = pause;
         status = context.status();
         copier = new Copier(this.context);
+        points = new PointMaker(this.context, copier, pause);
         history = new HistorySweep(this.context);
         releaser = new Releaser(context);
         if (once) {
@@ -115,6 +118,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
             case DAMAGE -> Task.COUNTING;
             case VERIFY -> Task.VERIFYING;
             case HISTORY -> Task.HISTORY;
+            case POINT -> Task.POINTS;
         };
         try {
             boolean more = switch (run.job()) {
@@ -126,6 +130,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                     yield countDamage();
                 }
                 case VERIFY -> (!once || single.mayVerify(policy.get().verify().every())) && verify();
+                case POINT -> makePoint(events);
                 case HISTORY -> {
                     keep.refresh();
                     history.runIfDue(once);
@@ -187,6 +192,16 @@ public final class Jobs implements Core.Worker<Event, Effect> {
             }
         }
         return releaser.round(policy.get().release(), freeBytesMin, once);
+    }
+
+    private boolean makePoint(Consumer<Event> events) throws IOException {
+        points.runIfDue(policy.get(), once);
+        // A point leaves batches, and a single run has no other copier by now.
+        boolean more = once && !context.batches().due().isEmpty();
+        while (more) {
+            more = copy(false, events);
+        }
+        return false;
     }
 
     private boolean upkeep() throws IOException {

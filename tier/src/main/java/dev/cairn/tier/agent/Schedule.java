@@ -12,9 +12,9 @@ import java.util.Map;
 /// Decides which of an agent's jobs runs when, and whether writers on a full data device should wait for the agent.
 ///
 /// Each job repeats at its own interval, and at once while it has more to do. An agent that runs once goes through upkeep, copying,
-/// releasing, the history and verification in that order, and then finishes.
+/// releasing, the restore point, the history and verification in that order, and then finishes.
 public final class Schedule implements Core<Schedule.Event, Schedule.Effect> {
-    public enum Job { UPKEEP, COPY, RELEASE, DAMAGE, VERIFY, HISTORY }
+    public enum Job { UPKEEP, COPY, RELEASE, DAMAGE, VERIFY, HISTORY, POINT }
 
     public enum Outcome { MORE, IDLE, FAILED }
 
@@ -72,7 +72,7 @@ public final class Schedule implements Core<Schedule.Event, Schedule.Effect> {
     private static long interval(Job job) {
         return SECOND * switch (job) {
             case COPY, RELEASE -> 2;
-            case DAMAGE, VERIFY, HISTORY -> 30;
+            case DAMAGE, VERIFY, HISTORY, POINT -> 30;
             case UPKEEP -> 600;
         };
     }
@@ -100,13 +100,15 @@ public final class Schedule implements Core<Schedule.Event, Schedule.Effect> {
             dueNanos.put(job, nowNanos + (interval(job) << Math.min(copyFailures, BACKOFFS_MAX)));
         } else if (!once) {
             dueNanos.putIfAbsent(job, nowNanos + interval(job));
+        } else if (job == Job.POINT) {
+            dueNanos.put(Job.HISTORY, nowNanos);
         } else if (job == Job.HISTORY) {
             dueNanos.put(Job.VERIFY, nowNanos);
         } else if (job == Job.VERIFY) {
             pending.add(new Finish());
         } else if (running.isEmpty()) {
             dueNanos.clear();
-            dueNanos.put(job == Job.UPKEEP ? Job.COPY : job == Job.COPY ? Job.RELEASE : Job.HISTORY, nowNanos);
+            dueNanos.put(job == Job.UPKEEP ? Job.COPY : job == Job.COPY ? Job.RELEASE : Job.POINT, nowNanos);
         }
     }
 

@@ -12,6 +12,7 @@ import dev.cairn.tier.DirectoryEntry;
 import dev.cairn.tier.KeepFile;
 import dev.cairn.tier.KeepRules;
 import dev.cairn.tier.MountedVolume;
+import dev.cairn.tier.PointFile;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.PolicyAdvice;
 import dev.cairn.tier.SettingsBackup;
@@ -91,6 +92,10 @@ public final class TierHealth {
         var state = volume.state(tier.name());
         var keep = new KeepFile(state).read(policy, Instant.now().getEpochSecond());
         describeHistory(KeepRules.history(keep, policy));
+        var trouble = new PointFile(state).read().getTrouble();
+        if (policy.makesPoints() && !trouble.isEmpty()) {
+            report.addWarnings("the last restore point is not complete: " + trouble);
+        }
         report.addAllWarnings(KeepRules.announcements(keep, tier.name()));
         var lag = ExpiryClock.storeLag(state, Instant.now());
         if (lag.isPositive()) {
@@ -101,6 +106,7 @@ public final class TierHealth {
         policy.settings().forEach((name, setting) -> values.put(name, setting.text()));
         KeepRules.periods(keep).forEach((name, period) -> values.put(name, KeepRules.text(period.getInForceSec())));
         values.put("release.after", policy.release().after() == null ? "never" : Ages.text(policy.release().after()));
+        values.put("history.point-every", policy.makesPoints() ? Ages.text(policy.pointEvery()) : "never");
         values.put("release.copies", Integer.toString(copiesWanted()));
         values.keySet().removeIf(name -> !SettingsBackup.isPortable(name));
         values.forEach((name, value) -> report.addInForceBuilder().setName(name).setValue(value));

@@ -95,7 +95,7 @@ public final class Copier {
             }
         }
         new PathChanges(context, wanted).follow(batch);
-        var successors = new Successors(context, batch, wanted, trees, rows -> uploadAhead(rows, wanted, progress));
+        var successors = new Successors(context, batch, wanted, trees, rows -> uploadAhead(rows, wanted, progress).close());
         successors.addToBatch();
         var retained = new ArrayList<Long>();
         var files = select(batch, wanted, retained);
@@ -126,18 +126,26 @@ public final class Copier {
         }
     }
 
-    /// Copies files in a batch of their own, and leaves the rest of that batch's work to whoever takes it next.
-    private void uploadAhead(List<Row> files, Policy.Copying wanted, Runnable progress) throws IOException {
-        try (var batch = context.batches().take(context.batches().add(files.stream().map(Batches::changed).toList()))) {
-            if (batch == null) {
-                // Another copier was faster, and may wait for this one.
-                uploadAhead(files, wanted, progress);
-            } else {
-                for (var upload : plan(select(batch, wanted, new ArrayList<>()).get(Step.COPY))) {
-                    copy(batch, upload, progress);
-                }
-            }
+    /// Copies files in a batch of their own. The caller closes it, and leaves the rest of its work to whoever takes it next.
+    Batch uploadAhead(List<Row> files, Policy.Copying wanted, Runnable progress) throws IOException {
+        var batch = context.batches().take(context.batches().add(files.stream().map(Batches::changed).toList()));
+        if (batch == null) {
+            // Another copier was faster, and may wait for this one.
+            return uploadAhead(files, wanted, progress);
         }
+        try {
+            for (var upload : plan(select(batch, wanted, new ArrayList<>()).get(Step.COPY))) {
+                copy(batch, upload, progress);
+            }
+            return batch;
+        } catch (IOException | RuntimeException e) {
+            batch.close();
+            throw e;
+        }
+    }
+
+    boolean isSending(TierFile file) {
+        return sending.contains(List.of(file.ino(), file.version()));
     }
 
     /// Catalogues the young successors of copied files without contents, so that a restore calls those copies older.
@@ -310,8 +318,7 @@ public final class Copier {
         var object = upload.key(batch.newId());
         var replaced = upload.files().stream().map(tier::copy).filter(Objects::nonNull).map(TierCopy::object);
         batch.writeDown(Stream.concat(Stream.of(object), replaced).toList());
-        var copies = upload.isPack() ? storePack(batch, object, upload.files(), progress)
-                : Map.of(upload.files().getFirst(), storeFile(object, upload.files().getFirst(), progress));
+        var copies = storeContents(object, upload, progress, (file, why) -> putOff(batch, List.of(file), why));
         boolean used = false;
         for (var copy : copies.entrySet()) {
             used |= note(batch, copy.getKey(), copy.getValue());
@@ -351,7 +358,17 @@ public final class Copier {
         return false;
     }
 
-    private Map<TierFile, TierCopy> storePack(Batch batch, String object, List<TierFile> files, Runnable progress) throws IOException {
+    /// Hears of a file that is left out of its pack.
+    interface LeftOut {
+        void because(TierFile file, IOException why) throws IOException;
+    }
+
+    Map<TierFile, TierCopy> storeContents(String object, Upload upload, Runnable progress, LeftOut leftOut) throws IOException {
+        return upload.isPack() ? storePack(object, upload.files(), progress, leftOut)
+                : Map.of(upload.files().getFirst(), storeFile(object, upload.files().getFirst(), progress));
+    }
+
+    private Map<TierFile, TierCopy> storePack(String object, List<TierFile> files, Runnable progress, LeftOut leftOut) throws IOException {
         var copies = new LinkedHashMap<TierFile, TierCopy>();
         try (var arena = Arena.ofShared()) {
             long unread = files.stream().mapToLong(TierFile::size).sum();
@@ -365,7 +382,7 @@ public final class Copier {
                     copies.put(file, copy);
                     end += copy.size();
                 } catch (IOException e) {
-                    putOff(batch, List.of(file), e);
+                    leftOut.because(file, e);
                 }
             }
             if (end > 0) {

@@ -4,6 +4,7 @@ import dev.cairn.proto.BatchLine;
 import dev.cairn.proto.HistoryPass;
 import dev.cairn.proto.KeepState;
 import dev.cairn.proto.ListChangesReply.Row;
+import dev.cairn.proto.PointState;
 import dev.cairn.proto.SharedOut;
 import dev.cairn.proto.TierStanding;
 import dev.cairn.proto.TierTerms;
@@ -13,6 +14,7 @@ import dev.cairn.tier.Batches;
 import dev.cairn.tier.FeedCut;
 import dev.cairn.tier.KeepFile;
 import dev.cairn.tier.KeepRules;
+import dev.cairn.tier.PointFile;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
 import java.io.IOException;
@@ -55,9 +57,14 @@ public final class Backlog {
         long unverified = nowSeconds - (verified != 0 ? verified : view.createdSeconds(Batches.PLACE));
         long every = terms.getVerifyEverySec();
         long grace = Math.max(Math.max(every, limit), VERIFY_GRACE_MIN.toSeconds());
+        var point = view.read(PointFile.NAME, PointState.newBuilder());
+        long pointAge = Math.abs(nowSeconds - (point.getCompleteSec() != 0 ? point.getCompleteSec() : terms.getPointSinceSec()));
         return TierStanding.newBuilder().setLagSeconds(nowSeconds - Math.min(due, nowSeconds)).setLagLimitSeconds(limit)
                 .setFromTimer(Terms.isFromTimer(terms))
                 .setUnprotectedFiles(busy.values().stream().filter(line -> nowSeconds - line.getDueSec() > limit).count())
+                .setPointSec(pointAge > history.getKeepSec() && history.getFromSec() > point.getCompleteSec() ? 0 : point.getCompleteSec())
+                .setPointOverdue(terms.getPointEverySec() != 0 && pointAge > Math.max(2 * terms.getPointEverySec(), limit))
+                .setPointUnderWay(point.getUnderWay())
                 .setVerifiedSec(verified).setVerifyOverdue(every != 0 && unverified > every + grace)
                 .setHistoryKeepSec(history.getKeepSec()).setHistoryFromSec(history.getFromSec()).setHistoryVersions(history.getVersions())
                 .setHistoryBytes(history.getBytes()).setHistoryLockedUntilSec(history.getLockedUntilSec())

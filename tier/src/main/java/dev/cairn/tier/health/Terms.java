@@ -34,6 +34,7 @@ public final class Terms {
         long now = context.nowSeconds();
         var terms = of(policy);
         terms.setLockSinceSec(terms.getLockKeepSec() == before.getLockKeepSec() ? Math.min(now, before.getLockSinceSec()) : now);
+        terms.setPointSinceSec(terms.getPointEverySec() == before.getPointEverySec() ? Math.min(now, before.getPointSinceSec()) : now);
         var runs = new ArrayList<>(before.getSingleRunsSecList());
         runs.removeIf(seconds -> seconds > now);
         boolean expectsAgent = before.getExpectsAgent() || run == Run.LASTING;
@@ -59,6 +60,7 @@ public final class Terms {
         return TierTerms.newBuilder().setCopyAfterSec(policy.copy().after().toSeconds())
                 .setMaxDelaySec(policy.copy().maxDelay().toSeconds()).setWarnAfterSec(policy.copy().warnAfter().toSeconds())
                 .setVerifyEverySec(every == null ? 0 : every.toSeconds())
+                .setPointEverySec(policy.makesPoints() ? policy.pointEvery().toSeconds() : 0)
                 .setLockKeepSec(policy.history().locks() ? policy.history().lockedKeep().toSeconds() : 0);
     }
 

@@ -10,7 +10,7 @@ import org.jspecify.annotations.NullMarked;
 /// What can be wrong with a tier's standing, in the same words for a node's conditions and for `cairn tier status`.
 @NullMarked
 public enum TierFinding {
-    BEHIND, UNPROTECTED, VERIFY_OVERDUE, LOCKS_EXPIRING;
+    BEHIND, UNPROTECTED, VERIFY_OVERDUE, LOCKS_EXPIRING, POINT_OVERDUE;
 
     public static List<TierFinding> of(TierStanding standing) {
         return Stream.of(values()).filter(finding -> switch (finding) {
@@ -18,6 +18,7 @@ public enum TierFinding {
             case UNPROTECTED -> standing.getUnprotectedFiles() > 0;
             case VERIFY_OVERDUE -> standing.getVerifyOverdue();
             case LOCKS_EXPIRING -> standing.getLocksExpiring();
+            case POINT_OVERDUE -> standing.getPointOverdue();
         }).toList();
     }
 
@@ -29,6 +30,7 @@ public enum TierFinding {
             case UNPROTECTED -> "some files change during every attempt to copy them to tier " + tier;
             case VERIFY_OVERDUE -> "tier " + tier + " has not been verified for more than twice verify.every";
             case LOCKS_EXPIRING -> "the history of tier " + tier + " is not locked for all of history.keep";
+            case POINT_OVERDUE -> "tier " + tier + " has completed no restore point for more than twice history.point-every";
         };
     }
 
@@ -39,6 +41,7 @@ public enum TierFinding {
             case UNPROTECTED -> "'cairn tier status DIR' names them: let their programs pause or write a dump, or list them in copy.except";
             case VERIFY_OVERDUE -> "run 'cairn tier verify " + tier + " DIR', which verifies or says why it cannot";
             case LOCKS_EXPIRING -> "'cairn tier run --once " + tier + " DIR' renews the locks, or says why it cannot";
+            case POINT_OVERDUE -> "'cairn tier run --once --point " + tier + " DIR' makes one, or says why it cannot";
         };
     }
 

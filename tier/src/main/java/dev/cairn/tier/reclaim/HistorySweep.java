@@ -5,6 +5,7 @@ import dev.cairn.proto.HistoryPass;
 import dev.cairn.text.Json;
 import dev.cairn.tier.AgentStatus;
 import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.PointFile;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.TierDirectory;
@@ -14,6 +15,7 @@ import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.HistoryPolicy;
 import dev.cairn.tier.store.ObjectKeys;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.Pins;
 import dev.cairn.tier.store.Seal;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.Timeline;
@@ -132,7 +134,8 @@ public final class HistorySweep {
         boolean unlocked = context.state().exists(UNLOCKED) || context.status().trouble(AgentStatus.Task.LOCKING) != null;
         var since = new SweepRules.Since(context.batches().cursor().getNextBatch() - last.getNextBatch(), context.state().exists(REQUESTED),
                 unlocked);
-        return needsSeal(last, policy, context.clock().instant()) || SweepRules.isDue(last, since, policy, context.clock().instant(), once);
+        return needsSeal(last, policy, context.clock().instant())
+                || SweepRules.isDue(last, since, policy, context.clock().instant(), once);
     }
 
     private static boolean needsSeal(HistoryPass last, HistoryPolicy policy, Instant now) {
@@ -206,11 +209,33 @@ public final class HistorySweep {
                 new Seal(context.volume().id(), context.clock().millis(), pass.getLockedUntilSec()).write(store, policy.isCompliance());
             }
             var unused = findUnused();
-            if (!policy.keeps() || ((!unused.isEmpty() || hasStaleLines) && !policy.isBehind(now))) {
+            if (!policy.keeps() || ((!unused.isEmpty() || hasStaleLines || hasExpiredPoint()) && !policy.isBehind(now))) {
                 delete(unused);
             }
             new Collector(context).delete(Seal.expired(store, context.volume().id(), counted));
             pass.setFromSec(tree.fromMillis() == Timeline.NEVER ? 0 : Math.max(horizonMillis, tree.fromMillis()) / 1000);
+        }
+
+        private boolean hasExpiredPoint() throws IOException {
+            return context.points().markers().stream().anyMatch(marker -> marker.hasExpired(horizonMillis));
+        }
+
+        private void expirePoints() throws IOException {
+            var file = new PointFile(context.state());
+            try (var lock = file.lock(false)) {
+                context.points().expire(horizonMillis);
+                if (lock != null) {
+                    if (!policy.keeps()) {
+                        file.write(file.read().toBuilder().clearChain().clearCompleteSec().build());
+                    }
+                    context.points().deleteUnusedParts(file.read().getChain().getLastPart());
+                }
+            } catch (StoreException e) {
+                // Credentials that may not delete and locked objects are usual in archives.
+                if (e.kind() != StoreException.Kind.DENIED) {
+                    throw e;
+                }
+            }
         }
 
         private void expireBy(long seconds) {
@@ -227,7 +252,7 @@ public final class HistorySweep {
                     var copy = TierCopy.of(span.line());
                     if (copy != null && seen.add(copy)) {
                         needed.merge(copy.object(), span.endMillis(), Math::max);
-                        if (span.endMillis() != Timeline.NEVER) {
+                        if (span.endMillis() != Timeline.NEVER && !Pins.isShared(span.line())) {
                             expiresAfter(span.endMillis());
                             pass.setVersions(pass.getVersions() + 1).setBytes(pass.getBytes() + copy.storedBytes());
                         }
@@ -250,7 +275,7 @@ public final class HistorySweep {
             for (var timeline : tree.timelines(horizonMillis)) {
                 for (var span : timeline.spans()) {
                     var copy = TierCopy.of(span.line());
-                    if (copy != null && span.line().getStoredMs() >= sinceMillis) {
+                    if (copy != null && (Pins.isPin(span.line()) ? span.endMillis() : span.line().getStoredMs()) >= sinceMillis) {
                         var until = policy.lockedUntil(Instant.ofEpochMilli(Math.min(now.toEpochMilli(), needed.get(copy.object()))));
                         copy.keys().forEach(key -> dates.put(key, until.getEpochSecond()));
                     }
@@ -359,6 +384,7 @@ public final class HistorySweep {
                 return;
             }
             added(context, catalogue.writeHorizon(horizonMillis), List.of());
+            expirePoints();
             if (users().others().isEmpty()) {
                 for (var keys : inGroups(unused)) {
                     var expired = keys.stream().filter(key -> !needed.containsKey(key) && unused.get(key) <= expiredMillis).toList();

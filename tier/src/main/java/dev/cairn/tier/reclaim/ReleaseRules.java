@@ -20,11 +20,18 @@ final class ReleaseRules {
         RELEASE
     }
 
+    private static final int USUAL_FREE_PERCENT = 10;
+
     private ReleaseRules() {}
 
     /// It goes by the free bytes and not the usable ones: those are 0 while metadata is full, which no release mends.
     static long wantedBytes(Policy.Releasing policy, Volume.Space space, long freeBytesMin) {
         return Math.max(policy.wanted(space.totalBytes(), space.freeBytes()), freeBytesMin - space.freeBytes());
+    }
+
+    /// Whether releasing can wait for a restore point, whose snapshot has every online block.
+    static boolean canWait(Policy.Releasing policy, Volume.Space space, long freeBytesMin) {
+        return freeBytesMin == 0 && space.freeBytes() >= space.totalBytes() / 200 * Math.min(policy.keepFreePercent(), USUAL_FREE_PERCENT);
     }
 
     /// A write enters the index with its new copy. The ctime does not count, because a link or a rename uses no contents.

@@ -14,6 +14,7 @@ import dev.cairn.tier.TierFile;
 import dev.cairn.tier.Volume;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.StoreException.Kind;
+import dev.cairn.transaction.TemporarySnapshots;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -63,7 +64,7 @@ public final class Releaser {
         }
         try (var lock = context.state().lock(LOCK, false)) {
             if (lock != null) {
-                round.run();
+                round.run(freeBytesMin);
                 lookedMillis = round.more ? 0 : round.beganMillis;
             }
             return round.more || (waits && lock == null);
@@ -96,8 +97,15 @@ public final class Releaser {
             usedBefore = policy.usedBefore(context.nowSeconds());
         }
 
-        void run() throws IOException {
+        void run(long freeBytesMin) throws IOException {
             var snapshots = volume.snapshots();
+            if (wantedBytes > 0 && snapshots.getSnapshotsList().stream().anyMatch(TemporarySnapshots::isTemporary)) {
+                if (ReleaseRules.canWait(policy, volume.space(), freeBytesMin)) {
+                    return;
+                }
+                volume.deleteTemporarySnapshots(_ -> true);
+                snapshots = volume.snapshots();
+            }
             spareShared = SnapshotHold.keepsOnline(snapshots, wantedBytes);
             try {
                 volume.listed(tier, hold.resumeAfter(snapshots, spareShared, nowNanos()), this::visit);

@@ -4,6 +4,7 @@ import dev.cairn.text.Bytes;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.Pins;
 import dev.cairn.tier.store.Timeline;
 import java.io.IOException;
 import java.time.Duration;
@@ -28,7 +29,7 @@ public record EarlierVersions(long count, long bytes, Duration span) {
                 var seen = new HashSet<TierCopy>();
                 for (var span : timeline.spans().reversed()) {
                     var copy = TierCopy.of(span.line());
-                    if (copy != null && seen.add(copy) && span.endMillis() < endedMillis) {
+                    if (copy != null && seen.add(copy) && span.endMillis() < endedMillis && !Pins.isShared(span.line())) {
                         sizes.accept(copy.storedBytes());
                         oldest = Math.min(oldest, span.endMillis());
                     }

@@ -49,7 +49,8 @@ public final class Catalogue {
     static final String RECEIPTS = "receipts/";
     private static final Pattern KEY = Pattern.compile(".*/([0-9a-f]{16})-[0-9a-f-]{36}");
     private static final int DELETED_AT_ONCE = 1000;
-    private static final int FORMAT = 1, INODES_PER_OBJECT = 50_000, SMALL_BYTES = 1 << 20, SMALL_MANY = 200;
+    static final int FORMAT = 1;
+    private static final int INODES_PER_OBJECT = 50_000, SMALL_BYTES = 1 << 20, SMALL_MANY = 200;
     /// An object that was written down late may have a file that others know as gone.
     private static final Duration GONE_REMEMBERED = Duration.ofDays(1), GONE_REMEMBERED_IN_HISTORY = Duration.ofDays(30);
     private static final Duration REFUSAL_REMEMBERED = Duration.ofDays(7);
@@ -108,7 +109,7 @@ public final class Catalogue {
         return inodes.stream().mapToLong(CatalogueInode::getSeq).max().orElse(0);
     }
 
-    private void put(String key, CatalogueHead.Builder head, List<CatalogueInode> inodes) throws IOException {
+    void put(String key, CatalogueHead.Builder head, List<CatalogueInode> inodes) throws IOException {
         var bytes = new ByteArrayOutputStream();
         try (var out = new BufferedWriter(new OutputStreamWriter(new GZIPOutputStream(bytes), StandardCharsets.UTF_8))) {
             out.append(Json.sparse(head)).append('\n');
@@ -141,6 +142,14 @@ public final class Catalogue {
 
     /// Adds no line to the tree before the whole object has matched gzip's sum.
     private CatalogueHead read(String key, long size, ObjectTimes times, CatalogueTree tree) throws IOException {
+        var parsed = parse(key, size);
+        tree.add(parsed.head, parsed.inodes, times.of(key, parsed.head));
+        return parsed.head;
+    }
+
+    record Parsed(CatalogueHead head, List<CatalogueInode> inodes) {}
+
+    Parsed parse(String key, long size) throws IOException {
         if (size > Runtime.getRuntime().maxMemory() / 2) throw new Unsupported(store + "/" + key + " is too large for a catalogue");
         var bytes = new byte[Math.toIntExact(size)];
         store.read(key, 0, MemorySegment.ofArray(bytes));
@@ -159,8 +168,7 @@ public final class Catalogue {
             var name = KEY.matcher(key);
             if (!inodes.isEmpty() && name.matches() && HexFormat.fromHexDigitsToLong(name.group(1)) != newestSeq(inodes))
                 throw new IOException("it has the lines of another object: somebody has swapped it");
-            tree.add(head, inodes, times.of(key, head));
-            return head;
+            return new Parsed(head, inodes);
         } catch (Unsupported e) {
             throw e;
         } catch (IOException e) {
@@ -250,7 +258,7 @@ public final class Catalogue {
     /// Asks for all cold objects at once.
     ///
     /// @throws StoreException when some cannot be read yet
-    private void thaw(Iterable<String> keys) throws StoreException {
+    void thaw(Iterable<String> keys) throws StoreException {
         int coming = 0;
         for (var key : keys) if (store.thaw(key) == ObjectStore.Thaw.COMING) coming++;
         if (coming > 0) throw new StoreException(StoreException.Kind.COLD, coming + " objects of the catalogue in " + store

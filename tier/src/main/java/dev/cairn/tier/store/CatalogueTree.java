@@ -147,11 +147,15 @@ public final class CatalogueTree implements AutoCloseable {
                     .formatted(scratch, Bytes.human(free)));
     }
 
+    void addIfAbsent(CatalogueInode line) {
+        inodes.putIfAbsent(line.getIno(), line.toByteArray());
+    }
+
     private void add(CatalogueInode line) {
-        firstMillis = Math.min(firstMillis, line.getStoredMs());
+        if (!Pins.isPin(line)) firstMillis = Math.min(firstMillis, line.getStoredMs());
         if (lines != null) {
             lines.put(key(line.getIno(), Long.toString(lines.sizeAsLong())), line.toByteArray());
-        } else if (line.getStoredMs() <= atMillis) {
+        } else if (line.getStoredMs() <= atMillis && !Pins.isPin(line)) {
             var known = inodes.get(line.getIno());
             if (known == null || Timeline.ORDER.compare(parse(known), line) < 0) inodes.put(line.getIno(), line.toByteArray());
         }
@@ -197,7 +201,7 @@ public final class CatalogueTree implements AutoCloseable {
         return Stream.iterate(inodes.firstKey(), Objects::nonNull, inodes::higherKey).map(inodes::get).map(CatalogueTree::parse).iterator();
     }
 
-    private void nameAll() {
+    void nameAll() {
         for (var all = inodes(); all.hasNext(); ) {
             var inode = all.next();
             for (var name : inode.getNamesList())

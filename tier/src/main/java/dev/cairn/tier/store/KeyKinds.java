@@ -25,7 +25,7 @@ final class KeyKinds {
 
     /// Whether a tier could have uploaded this object in parts. Other programs may use the same bucket.
     static boolean isOwn(String key) {
-        return OF_COPY.matcher(key).matches() || isCatalogue(key);
+        return OF_COPY.matcher(key).matches() || isCatalogue(key) || (key.startsWith(RestorePoints.PREFIX) && RestorePoints.isPart(key));
     }
 
     static boolean isCatalogue(String key) {

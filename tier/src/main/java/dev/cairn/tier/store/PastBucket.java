@@ -88,6 +88,9 @@ final class PastBucket implements StreamingStore {
             case ObjectKeys.FILES, ObjectKeys.PACKS -> newest(versions, sealedMillis);
             case Catalogue.PREFIX, Catalogue.RECEIPTS -> seals.containsKey(volume) ? newest(versions, catalogueMillis.get(volume))
                     : current;
+            // Parts get their locks renewed, and so on some servers new times. The time of the marker vouches for them.
+            case RestorePoints.PREFIX -> !seals.containsKey(volume) ? current : Optional.of(versions.getLast())
+                    .filter(first -> RestorePoints.isPart(key) || first.stored().toEpochMilli() <= catalogueMillis.get(volume));
             case Keyring.PREFIX -> seals.isEmpty() ? current : newest(versions, keyringMillis);
             default -> seals.containsKey(volume) ? newest(versions, sealedMillis)
                     : current.filter(version -> version.stored().toEpochMilli() <= atMillis);

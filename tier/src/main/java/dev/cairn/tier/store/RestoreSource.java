@@ -64,10 +64,27 @@ public final class RestoreSource implements AutoCloseable {
 
     public CatalogueTree tree(String volume, Path scratch, BiConsumer<Integer, Integer> progress, Catalogue.Unreadable unreadable)
             throws IOException {
+        return tree(volume, null, scratch, progress, unreadable);
+    }
+
+    /// @param point null for the state of the catalogue
+    public CatalogueTree tree(String volume, RestorePoints.Marker point, Path scratch, BiConsumer<Integer, Integer> progress,
+            Catalogue.Unreadable unreadable) throws IOException {
         var seal = past == null ? null : past.seals().get(volume);
         if (seal != null && PastBucket.hasEnded(seal)) {
             unreadable.found(volume, new IOException("the locks of that state ended at " + Instant.ofEpochSecond(seal.untilSeconds())
                     + ", so a part of its catalogue may have been deleted"));
+        }
+        if (point != null) {
+            try (var versions = CatalogueTree.ofVersions(scratch).byWrittenTimes(byWrittenTimes)) {
+                new Catalogue(store, volume).readAll(versions, true, !byWrittenTimes, progress, unreadable);
+                return new RestorePoints(store, volume).tree(point, versions, scratch);
+            } catch (StoreException e) {
+                if (e.kind() == StoreException.Kind.COLD) {
+                    new RestorePoints(store, volume).thaw();
+                }
+                throw e;
+            }
         }
         var tree = CatalogueTree.at(scratch, atMillis).byWrittenTimes(byWrittenTimes)
                 .load(new Catalogue(store, volume), progress, unreadable);

@@ -4,6 +4,7 @@ import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.VerifyPass;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.Batches;
+import dev.cairn.tier.PointFile;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.Volume;
 import dev.cairn.tier.reclaim.HistorySweep;
@@ -94,11 +95,27 @@ final class CatalogueCheck {
         if (pass.getCatalogueDamagedObjects() + pass.getCatalogueWrongInodes() > 0) {
             mend();
         }
+        checkPoints();
         Catalogue.strays(context.store(), key -> {
             if (pass.getCatalogueTrouble().isEmpty()) {
                 pass.setCatalogueTrouble(context.store() + "/" + key + " is not an object of Cairn's: move it elsewhere");
             }
         });
+    }
+
+    /// Every later restore point would build on a bad part.
+    private void checkPoints() throws IOException {
+        try {
+            context.points().readChain(new PointFile(context.state()).read().getChain().getLastPart(),
+                    lines -> pace.accept(lines.stream().mapToLong(CatalogueInode::getSerializedSize).sum()));
+        } catch (IOException e) {
+            if (e instanceof StoreException trouble && (trouble.mayWorkLater() || trouble.kind() == Kind.COLD)) {
+                throw e;
+            }
+            context.state().create(PointFile.DAMAGED);
+            pass.setCatalogueDamagedObjects(pass.getCatalogueDamagedObjects() + 1);
+            settings.found().accept("the restore points", Reason.of(e) + "; an agent makes a new point that does not need it");
+        }
     }
 
     private void read() throws IOException {

@@ -242,7 +242,7 @@ class BacklogTest {
 
     @Test
     void locks_and_verification_run_out_on_an_idle_volume() throws IOException {
-        start("verify.every = 30 days, history { keep = 30 days, lock = compliance }", false);
+        start("verify.every = 30 days, history { keep = 30 days, lock = compliance, point-every = never }", false);
         copyAfter(60);
         run(Schedule.Job.HISTORY);
         run(Schedule.Job.VERIFY);

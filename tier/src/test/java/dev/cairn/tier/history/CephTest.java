@@ -5,16 +5,21 @@ import static org.awaitility.Awaitility.await;
 
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.tier.PartSums;
+import dev.cairn.tier.PointFile;
+import dev.cairn.tier.Policy;
 import dev.cairn.tier.StoredCopy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.agent.Jobs;
+import dev.cairn.tier.agent.Schedule;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CephServer;
 import dev.cairn.tier.store.HistoryPolicy;
 import dev.cairn.tier.store.KeyFile;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.RestorePoints;
 import dev.cairn.tier.store.RestoreSource;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
@@ -58,11 +63,45 @@ class CephTest {
         }
     }
 
-    /// `-Dcairn.seed=N` chooses another policy than that of a new tier.
+    /// `-Dcairn.seed=N` chooses another policy than that of a new tier, and `-Dcairn.days=N` a shorter year.
     @Test
     void a_tier_can_be_left_alone_for_a_year() throws IOException {
         try (var store = Stores.open(ceph.bucket("year"))) {
-            System.out.println(new Year(Long.getLong("cairn.seed", 1)).on(store).play(366));
+            System.out.println(new Year(Long.getLong("cairn.seed", 1)).on(store).play(Integer.getInteger("cairn.days", 366)));
+        }
+    }
+
+    @Test
+    void a_restore_point_comes_back_although_every_key_is_overwritten() throws IOException {
+        var bucket = Stores.prepare(ceph.bucket("points").withKey(KeyFile.create(dir.resolve("point-key")).path().toString()));
+        var volume = new FeedVolume(new Turns(), InstantSource.system());
+        volume.states.put(TIER, new ModelState(volume, new Turns()));
+        volume.write("busy");
+        long version = volume.file(volume.find("busy")).version();
+        volume.snapshotMade = _ -> volume.write("busy");
+        var times = new ArrayList<Long>();
+        try (var store = Stores.open(bucket); var bare = Stores.openForListing(bucket)) {
+            // The longer time renews the lock of the first point's part.
+            for (int days : new int[] {30, 90}) {
+                var policy = Policy.parse("bucket.url = \"s3://model\", history { lock = compliance, keep = " + days + " days }");
+                var agent = new Jobs(TierContext.of(volume, TIER, store, InstantSource.system(), new SplittableRandom(days)), () -> policy,
+                        false, _ -> {});
+                volume.state(TIER.name()).create(PointFile.REQUESTED);
+                agent.perform(new Schedule.Run(Schedule.Job.POINT, 0), _ -> {});
+                agent.perform(new Schedule.Run(Schedule.Job.HISTORY, 0), _ -> {});
+                times.add(System.currentTimeMillis());
+                await().until(() -> System.currentTimeMillis() > times.getLast() + 2000);
+            }
+            overwriteAll(bare);
+        }
+        try (var source = new RestoreSource(bucket, times.getFirst(), false, _ -> {})) {
+            var markers = new RestorePoints(source.store(), "1").markers();
+            assertThat(markers).hasSize(1);
+            try (var tree = source.tree("1", markers.getFirst(), dir, (_, _) -> {}, Catalogue.Unreadable.FAIL)) {
+                var copy = TierCopy.of(tree.inode(volume.find("busy")));
+                assertThat(copy.version()).isEqualTo(version);
+                assertThat(StoredCopy.readBack(source.store(), copy)).as("its damage").isNull();
+            }
         }
     }
 
@@ -92,11 +131,7 @@ class CephTest {
                 await().until(() -> System.currentTimeMillis() > states.lastKey() + 3000);
             }
             assertThat(HistorySweep.last(volume.state("cold")).getStoreMovesTimes()).isTrue();
-            var keys = new ArrayList<String>();
-            bare.list("", object -> keys.add(object.key()));
-            for (var key : keys) {
-                bare.put(key, ObjectStore.Contents.of(new byte[9]));
-            }
+            overwriteAll(bare);
         }
         for (var state : states.entrySet()) {
             for (boolean byWrittenTimes : new boolean[] {false, true}) {
@@ -116,5 +151,13 @@ class CephTest {
         var lines = List.of(CatalogueInode.newBuilder().setIno(2).setSeq(version).setMode(0100644).setCopy(copy.toString()).build());
         HistorySweep.added(context, context.catalogue().write(lines), lines);
         return copy;
+    }
+
+    private static void overwriteAll(ObjectStore bare) throws IOException {
+        var keys = new ArrayList<String>();
+        bare.list("", object -> keys.add(object.key()));
+        for (var key : keys) {
+            bare.put(key, ObjectStore.Contents.of(new byte[9]));
+        }
     }
 }

@@ -14,6 +14,7 @@ import dev.cairn.filesystem.feed.Listing;
 import dev.cairn.filesystem.names.DeletedFiles;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.names.Orphans;
+import dev.cairn.filesystem.names.RemovedNames;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.SetAttr;
@@ -25,12 +26,15 @@ import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.proto.Note;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.WalkInodesReply;
 import dev.cairn.proto.WriteNotes;
 import dev.cairn.proto.XattrPosition;
 import dev.cairn.tier.Ranges;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierFile;
+import dev.cairn.tier.Volume;
 import dev.cairn.tier.health.CommittedTier;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
@@ -38,6 +42,7 @@ import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
+import java.time.Instant;
 import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -47,10 +52,11 @@ import java.util.Objects;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /// The real file system in memory, with its names, notes, deleted files and change feed. Only the blocks are modelled: every byte of a
-/// file follows from its inode and version. The calls about readers and snapshots are those of an empty [ModelVolume].
+/// file follows from its inode and version. The calls about readers are those of an empty [ModelVolume].
 final class FeedVolume extends ModelVolume {
     private static final int PAGE_BYTES = 1000;
 
@@ -60,14 +66,25 @@ final class FeedVolume extends ModelVolume {
     LongConsumer whileRead = _ -> {};
     /// Hears each inode that gets new contents.
     LongConsumer written = _ -> {};
-    private final MemoryVolume memory = new MemoryVolume(8, 1);
-    private final Items items = memory.present();
+    /// Runs when an agent has made a snapshot.
+    Consumer<SnapshotInfo> snapshotMade = _ -> {};
+    long freePercent = 100;
+
+    private final MemoryVolume memory;
+    private final Items items;
+    private final Map<SnapshotInfo, FeedVolume> temporary = new HashMap<>();
     private final Map<Long, Long> releasedVersions = new HashMap<>();
     private long committedSeq;
     private boolean dirty = true;
 
     FeedVolume(Turns turns, InstantSource clock) {
+        this(turns, clock, new MemoryVolume(8, 1));
+    }
+
+    private FeedVolume(Turns turns, InstantSource clock, MemoryVolume memory) {
         super(turns, clock, null);
+        this.memory = memory;
+        items = memory.present();
     }
 
     static byte byteOf(long ino, long version) {
@@ -147,7 +164,49 @@ final class FeedVolume extends ModelVolume {
         }
     }
 
+    void forgetRemovedNames() {
+        long through = commit();
+        change(tx -> RemovedNames.forget(tx, through));
+    }
+
     // ---- what agents do
+
+    @Override
+    public Space space() {
+        return new Space(100L * BLOCK, freePercent * BLOCK, freePercent * BLOCK);
+    }
+
+    @Override
+    public SnapshotInfo createSnapshot(String name) throws IOException {
+        if (!temporary.isEmpty()) {
+            throw new IOException("snapshot " + name + " exists already");
+        }
+        // A real snapshot may have changes behind its seq too.
+        long lagging = Math.max(1, committedSeq);
+        long exact = commit();
+        var info = SnapshotInfo.newBuilder().setNr((int) ++lastNumber).setName(name).setSeq(exact % 2 == 0 ? exact : lagging)
+                .setCreatedSeconds(nowSeconds()).build();
+        var snapshot = new FeedVolume(new Turns(), InstantSource.fixed(Instant.ofEpochSecond(nowSeconds())), memory.copyOfItems());
+        snapshot.releasedVersions.putAll(releasedVersions);
+        temporary.put(info, snapshot);
+        snapshotMade.accept(info);
+        return info;
+    }
+
+    @Override
+    public void deleteTemporarySnapshots(Predicate<SnapshotInfo> test) {
+        temporary.keySet().removeIf(test);
+    }
+
+    @Override
+    public SnapshotList snapshots() {
+        return SnapshotList.newBuilder().addAllSnapshots(temporary.keySet()).build();
+    }
+
+    @Override
+    public Volume snapshot(SnapshotInfo snapshot) {
+        return temporary.get(snapshot);
+    }
 
     @Override
     public long commit() {

@@ -34,6 +34,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.stream.Stream;
 
@@ -47,12 +48,12 @@ final class History implements ModelVolume.Judge {
     /// A rule can be taken out: the code that applies it then always gets the answer that lets it go on.
     enum Rule {
         NONE(1, ""),
-        BATCH_IS_OPEN(932, "was deleted"),
+        BATCH_IS_OPEN(946, "was deleted"),
         FILE_NEEDS(9, "a file needs it"),
-        SNAPSHOT_NEEDS(1, "a snapshot needs it"),
-        CATALOGUE_NEEDS(68, "the catalogue needs it"),
-        OTHER_VOLUME_NEEDS(13, "a restored volume needs it"),
-        BATCH_STILL_EXISTS(546, "was deleted"),
+        SNAPSHOT_NEEDS(2, "a snapshot needs it"),
+        CATALOGUE_NEEDS(87, "the catalogue needs it"),
+        OTHER_VOLUME_NEEDS(19, "a restored volume needs it"),
+        BATCH_STILL_EXISTS(560, "was deleted"),
         HISTORY_NEEDS(7, "an earlier state needs it"),
         COPY_IS_CONFIRMED(76, "was lost"),
         COPIES_IN_TWO_TIERS(1, "tiers with the released inode");
@@ -90,8 +91,8 @@ final class History implements ModelVolume.Judge {
 
         void tick() {
             // A job with nothing to do would only use up steps.
-            var idle = kept.isEmpty() ? Schedule.Job.HISTORY : null;
-            var effects = core.due(nanos()).stream().filter(effect -> !(effect instanceof Schedule.Run run && run.job() == idle));
+            var idle = kept.isEmpty() ? Set.of(Schedule.Job.POINT, Schedule.Job.HISTORY) : Set.of(Schedule.Job.POINT);
+            var effects = core.due(nanos()).stream().filter(effect -> !(effect instanceof Schedule.Run run && idle.contains(run.job())));
             effects.forEach(effect -> turns.start(agent, () -> {
                 try {
                     worker.perform(effect, this::tell);

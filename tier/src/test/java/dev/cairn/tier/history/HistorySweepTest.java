@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.text.Json;
 import dev.cairn.tier.Batches;
+import dev.cairn.tier.KeepFile;
+import dev.cairn.tier.KeepRules;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
@@ -117,6 +119,7 @@ class HistorySweepTest {
                 context.batches().take(context.batches().add(List.of(Batches.changed(2)))).done();
                 HistorySweep.request(context);
             }
+            new KeepFile(context.state()).update(keep -> KeepRules.confirmClock(keep, now.getEpochSecond()), false);
             long before = reads;
             new HistorySweep(context).runIfDue(false);
             if (reads > before) {

@@ -3,7 +3,6 @@ package dev.cairn.tier.history;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.block.Extent;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.ContentsWait;
@@ -14,7 +13,6 @@ import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
-import dev.cairn.proto.Space;
 import dev.cairn.proto.TakeWaits;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.WaitsTaken;
@@ -39,6 +37,7 @@ import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -397,6 +396,14 @@ class ModelVolume implements Volume {
                 .setOfflineBlocks(then.live().stream().mapToLong(file -> file.seen().offlineBlocks()).sum()));
         return list.build();
     }
+
+    @Override
+    public SnapshotInfo createSnapshot(String name) throws IOException {
+        throw new IOException("only a FeedVolume has snapshots with a change feed");
+    }
+
+    @Override
+    public void deleteTemporarySnapshots(Predicate<SnapshotInfo> test) {}
 
     @Override
     public Volume snapshot(SnapshotInfo snapshot) {

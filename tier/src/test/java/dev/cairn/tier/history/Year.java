@@ -1,6 +1,7 @@
 package dev.cairn.tier.history;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.TierStanding;
@@ -38,6 +39,7 @@ import java.util.TreeSet;
 ///
 /// * After every step each due change has its copy, or health says otherwise. Without a fault health says nothing.
 /// * After every object of the catalogue, a restore has each path that has always existed, with the contents of one moment.
+/// * After every pass over the history, no restore point has expired early, and points are the trees of their moments.
 /// * Requests to the store stay in proportion to the changes.
 final class Year {
     private enum Fault { NONE, AGENT_STOPPED, STORE_AWAY, UPLOADS_REFUSED, FILE_NEVER_RESTS, AGENT_CLOCK }
@@ -57,6 +59,9 @@ final class Year {
     private final FeedVolume volume = new FeedVolume(turns, clock);
     private final ModelStore store = new ModelStore(clock);
     private final Programs programs;
+    private final Moments moments = new Moments(volume, store);
+    /// By key, when each marker of a restore point was stored.
+    private final Map<String, Long> markerSeconds = new TreeMap<>();
     private final Backlog node = new Backlog(TIER);
     /// By inode and version, when it was written. Versions leave when the catalogue has them.
     private final Map<Long, TreeMap<Long, Long>> uncopied = new TreeMap<>();
@@ -93,6 +98,11 @@ final class Year {
             }
         };
         programs = new Programs(volume, random.split());
+        volume.snapshotMade = snapshot -> {
+            moments.remember(snapshot);
+            programs.keepBusy();
+            programs.doOneThing();
+        };
     }
 
     /// Has a real server get each request that the model lets through.
@@ -140,7 +150,9 @@ final class Year {
                 .isLessThan(REQUESTS_PER_CHANGE_MAX * volume.changes);
         assertThat(volume.file(volume.find("backup/daily.0/old")).hasOffline()).as("a file that is only linked is released")
                 .isEqualTo(policy.release().after() != null);
-        return "%d steps, %d changes, requests %s, findings %s".formatted(steps, volume.changes, requests, findings);
+        assertThat(markerSeconds.isEmpty()).isNotEqualTo(policy.makesPoints());
+        return "%d steps, %d changes, %d points, requests %s, findings %s"
+                .formatted(steps, volume.changes, markerSeconds.size(), requests, findings);
     }
 
     private void changeFault() {
@@ -169,6 +181,7 @@ final class Year {
             run(Schedule.Job.UPKEEP);
             run(Schedule.Job.COPY);
             run(Schedule.Job.RELEASE);
+            run(Schedule.Job.POINT);
             if (!fromTimer) {
                 run(Schedule.Job.DAMAGE);
             }
@@ -176,6 +189,7 @@ final class Year {
             if (seconds() - tendedSeconds > 10 * DAY || standing().getLocksExpiring()) {
                 run(Schedule.Job.HISTORY);
                 tendedSeconds = seconds();
+                judgePoints();
             }
             run(Schedule.Job.VERIFY);
             if (fromTimer) {
@@ -208,6 +222,8 @@ final class Year {
                 var result = method.invoke(reached, args);
                 if (stored.startsWith("packs/") && random.nextInt(3) == 0) {
                     programs.doOneThing();
+                } else if (stored.contains("/at/")) {
+                    markerSeconds.put(stored, seconds());
                 } else if (stored.startsWith("catalogue/") || method.getName().equals("delete")) {
                     judgeRestore();
                 }
@@ -236,6 +252,18 @@ final class Year {
         }
     }
 
+    private void judgePoints() {
+        long keptFrom = seconds() - policy.history().keep().toSeconds() + DAY / 4;
+        markerSeconds.forEach((key, made) -> assertThat(made < keptFrom || store.objects.containsKey(key)).as("%s is kept", key).isTrue());
+        if (fault == Fault.NONE) {
+            assertDoesNotThrow(() -> {
+                var kept = moments.complete().stream().filter(marker -> marker.moment().getEpochSecond() >= keptFrom).toList();
+                // Each point reads its whole chain, so the oldest and the newest stand for all.
+                moments.requireRestorable(kept.isEmpty() ? kept : List.of(kept.getFirst(), kept.getLast()));
+            });
+        }
+    }
+
     private TierStanding standing() throws IOException {
         return node.measure(new MountedTier(volume, volume.state(TIER.name())), seconds());
     }
@@ -244,7 +272,10 @@ final class Year {
         var standing = standing();
         var found = TierFinding.of(standing);
         findings.addAll(found);
-        assertThat(soundRuns < 2 ? List.of() : found).as("alarms without a fault: %s", standing).isEmpty();
+        // A point that has failed is tried again after six hours.
+        assertThat(soundRuns < 2 ? List.of() : found).as("alarms without a fault: %s", standing)
+                .isSubsetOf(ranSeconds <= faultEndedSeconds + DAY / 4 ? List.of(TierFinding.POINT_OVERDUE) : List.of());
+        assertThat(volume.snapshots().getSnapshotsList()).isEmpty();
         assertThat(fault == Fault.FILE_NEVER_RESTS && seconds() == ranSeconds && seconds() > faultEndedSeconds + DAY
                 && found.contains(TierFinding.BEHIND)).as("a busy file delays others").isFalse();
         uncopied.keySet().removeIf(ino -> volume.file(ino) == null);

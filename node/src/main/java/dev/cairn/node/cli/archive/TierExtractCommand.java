@@ -41,29 +41,38 @@ final class TierExtractCommand extends Cairn.Subcommand implements Extraction.Li
     @Mixin
     CatalogueOptions source;
 
+    @Mixin
+    PointOptions points;
+
     private long thawing;
     private long progressNanos = System.nanoTime();
 
     @Override
     public void run() throws IOException {
-        if (list == (target != null)) {
+        if (!points.list && list == (target != null)) {
             throw usage("say either --to TARGET or --list");
         }
         long atMillis = parsed(source::atMillis);
         try (var from = source.open(parsed(() -> options.bucket(url, "", environment())), atMillis, progress()::warn)) {
             var store = from.store();
             var volume = source.chooseVolume(store, "");
+            if (points.list) {
+                PointOptions.listing(from, volume).forEach(line -> print("%s", line));
+                return;
+            }
+            var point = points.choose(from, volume, atMillis);
             if (!list) {
                 Extraction.prepare(environment().absolute(target));
             }
-            try (var tree = from.tree(volume, environment().absolute(source.scratch),
+            try (var tree = from.tree(volume, point, environment().absolute(source.scratch),
                     (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)),
                     (_, why) -> fail(why.getMessage() + "; files may be missing or outdated"))) {
                 progress().now("");
                 if (list) {
                     list(tree);
                 } else {
-                    if (source.at != null) {
+                    print("%s", PointOptions.describe(from, volume, atMillis, point));
+                    if (source.at != null && point == null) {
                         print("state      of %s", Instant.ofEpochMilli(atMillis));
                     }
                     extract(store, tree);

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
+import dev.cairn.transaction.TemporarySnapshots;
 import java.io.IOException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -23,7 +24,7 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
         if (own.getUnreadableFiles() > 0)
             throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status --all DIR' names them");
         for (var snapshot : snapshots(mount(dir)).getSnapshotsList())
-            if (snapshot.getOfflineBlocks() > 0)
+            if (snapshot.getOfflineBlocks() > 0 && !TemporarySnapshots.isTemporary(snapshot))
                 throw new CommandFailure("snapshot " + snapshot.getName() + " has offline files, which may be in this tier alone: delete it first");
         print("plan       remove the policy; %d files lose their copy in tier %s, and %d deleted files can no longer be undeleted from it",
                 own.getCopiedFiles(), name, tier.requireRemovable());

@@ -9,6 +9,7 @@ import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.restore.Selection;
 import dev.cairn.tier.restore.TreeWriter;
 import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.RestorePoints;
 import dev.cairn.tier.store.RestoreSource;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.Stores;
@@ -41,6 +42,9 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
     @Mixin
     CatalogueOptions source;
 
+    @Mixin
+    PointOptions points;
+
     @Option(names = "--skip-unreadable", description = "Go on without objects of the catalogue that are missing or damaged. Files may then be missing or outdated.")
     boolean skipUnreadable;
 
@@ -57,13 +61,20 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
         try (var store = Stores.open(tier.policy().bucket());
              var from = source.open(tier.policy().bucket(), atMillis, this::warnOnce)) {
             var lost = source.chooseVolume(from.store(), own);
-            var what = lost + (source.at == null ? "" : " at " + Instant.ofEpochMilli(atMillis)) + (paths.isEmpty() ? "" : " with only " + paths);
+            if (points.list) {
+                PointOptions.listing(from, lost).forEach(line -> print("%s", line));
+                return;
+            }
+            var point = points.choose(from, lost, atMillis);
+            var when = point != null ? " at the point of " + point.moment() : source.at == null ? "" : " at " + Instant.ofEpochMilli(atMillis);
+            var what = lost + when + (paths.isEmpty() ? "" : " with only " + paths);
             tier.requireRestorable(what);
             print("plan       restore volume %s to %s", what, tier.root());
+            print("%s", PointOptions.describe(from, lost, atMillis, point));
             // A wrong time or path must not leave a guest in the bucket. The catalogue is read again below, because a living volume
             // may delete contents until this one has registered.
-            if (dryRun.wanted || source.at != null || !paths.isEmpty()) {
-                try (var tree = read(from, lost)) {
+            if (dryRun.wanted || point != null || source.at != null || !paths.isEmpty()) {
+                try (var tree = read(from, lost, point)) {
                     var sizes = new LongSummaryStatistics();
                     walk(tree, inode -> sizes.accept(inode.getSize()));
                     progress().now("");
@@ -88,10 +99,10 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
                 print("warning    the bucket is read-only, so volume %s cannot learn of this one and may delete contents that it needs", lost);
             }
             tier.sharedWith(List.copyOf(living));
-            try (var tree = read(from, lost);
+            try (var tree = read(from, lost, point);
                     var writer = new TreeWriter(tier, tree, done -> progress().now("%d of %d files and directories".formatted(done.made() + done.alreadyThere(), tree.size())))) {
                 select(tree, from);
-                if (source.at != null) print("state      of %s", Instant.ofEpochMilli(atMillis));
+                if (source.at != null && point == null) print("state      of %s", Instant.ofEpochMilli(atMillis));
                 writer.write();
                 progress().now("");
                 var done = writer.summary();
@@ -114,8 +125,8 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
         print("start      %s", advice().command("tier run %s DIR".formatted(name)));
     }
 
-    private CatalogueTree read(RestoreSource from, String volume) throws IOException {
-        return from.tree(volume, environment().absolute(source.scratch),
+    private CatalogueTree read(RestoreSource from, String volume, RestorePoints.Marker point) throws IOException {
+        return from.tree(volume, point, environment().absolute(source.scratch),
                 (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), (_, why) -> unreadable(why));
     }
 

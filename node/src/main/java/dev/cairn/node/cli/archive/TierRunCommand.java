@@ -1,9 +1,13 @@
 package dev.cairn.node.cli.archive;
 
 import dev.cairn.block.Formats;
+import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.config.LogSetup;
 import dev.cairn.node.config.NodeConfig;
+import dev.cairn.tier.MountedVolume;
+import dev.cairn.tier.PointFile;
 import dev.cairn.tier.PolicyAdvice;
+import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.agent.Agent;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
@@ -16,6 +20,9 @@ import picocli.CommandLine.Option;
 final class TierRunCommand extends TierCommand.OfOneTier {
     @Option(names = "--once", description = "Exit when everything that is due has been copied and released, and with 1 if something is left.")
     boolean once;
+
+    @Option(names = "--point", description = "Make a restore point now. With --once, exit with 1 unless it is complete.")
+    boolean point;
 
     @Override
     public void run() throws IOException, InterruptedException {
@@ -30,6 +37,15 @@ final class TierRunCommand extends TierCommand.OfOneTier {
         }
         Stores.Policy latest = () -> mayCompress ? tier.policy().bucket() : tier.policy().bucket().withCompression(false);
         environment().out().flush();
-        new Agent(tier, Stores.open(latest.bucket(), latest), Agent.Settings.DEFAULT).run(once);
+        try (var volume = MountedVolume.of(tier.path())) {
+            var state = volume.state(name);
+            if (point && !policy.history().keeps()) throw new CommandFailure("restore points need a history: set history.keep in " + tier.policyFile());
+            if (point && state.exists(TierDirectory.RESTORING))
+                throw new CommandFailure("the restore is not complete: run 'cairn tier restore " + name + " DIR' again first");
+            if (point) state.create(PointFile.REQUESTED);
+            new Agent(tier, Stores.open(latest.bucket(), latest), Agent.Settings.DEFAULT).run(once);
+            var trouble = point ? new PointFile(state).read().getTrouble() : "";
+            if (!trouble.isEmpty()) throw new CommandFailure("the restore point is not complete: " + trouble);
+        }
     }
 }

@@ -65,6 +65,7 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         else print("verified   %s: looked for %s, and read %s", Instant.ofEpochSecond(tier.getVerifiedSec()), files(tier.getVerifiedFiles()),
                 Bytes.human(tier.getVerifiedReadBytes()));
         print("history    %s", history(tier));
+        if (tier.hasStanding()) print("point      %s%s", point(tier), tier.getStanding().getPointUnderWay() ? "; a new one has been begun" : "");
         for (var file : tier.getUnreadableList())
             print("%-10s %s", file.getWhy(), file.hasPathBase64() ? FileNames.text(file.getPathBase64().toByteArray()) : file.getPath());
         if (tier.getUnreadableFiles() > tier.getUnreadableCount())
@@ -87,6 +88,13 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         if (tier.getUnreadableFiles() > 0) parts.add(files(tier.getUnreadableFiles()) + " cannot be read");
         if (tier.getCountIncomplete() && tier.getProblemsCount() == 0) parts.add("many changes were not counted: --all counts them");
         return parts.isEmpty() ? "unknown" : String.join("; ", parts);
+    }
+
+    private static String point(TierReport tier) {
+        long seconds = tier.getStanding().getPointSec();
+        if (seconds == 0) return tier.getHistoryKeepSec() == 0 ? "none: restore points need history.keep" : "no restore point is complete";
+        return "the newest complete restore point is %s old, of %s"
+                .formatted(Ages.text(Duration.ofSeconds(Math.max(0, Instant.now().getEpochSecond() - seconds))), Instant.ofEpochSecond(seconds));
     }
 
     private static String history(TierReport tier) {

@@ -15,6 +15,7 @@ import dev.cairn.quorum.state.ServerState;
 import dev.cairn.quorum.state.SnapshotPeriod;
 import dev.cairn.quorum.state.SnapshotTable;
 import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.transaction.TemporarySnapshots;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.UndoSnapshots;
@@ -144,6 +145,8 @@ final class SnapshotDesk {
     boolean tick(DecisionDraft draft, long nowSeconds) {
         trouble = "";
         state.snapshots().all().filter(info -> UndoSnapshots.hasExpired(info, nowSeconds)).toList().forEach(info -> delete(draft, info));
+        state.snapshots().all().filter(TemporarySnapshots::isTemporary)
+                .filter(info -> TemporarySnapshots.mustGo(info, state.report(), nowSeconds)).toList().forEach(info -> delete(draft, info));
         boolean wanted = false;
         for (var period : SnapshotPeriod.values()) {
             expire(draft, period);

@@ -1,0 +1,226 @@
+package dev.cairn.tier.history;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
+
+import dev.cairn.proto.PointState;
+import dev.cairn.tier.PointFile;
+import dev.cairn.tier.Policy;
+import dev.cairn.tier.Tier;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.agent.Jobs;
+import dev.cairn.tier.agent.Schedule;
+import dev.cairn.tier.agent.Schedule.Job;
+import dev.cairn.tier.health.Backlog;
+import dev.cairn.tier.health.MountedTier;
+import dev.cairn.tier.health.TierFinding;
+import dev.cairn.tier.store.ObjectKeys;
+import dev.cairn.transaction.TemporarySnapshots;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.SplittableRandom;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/// Single cases of restore points, which a [Year] meets too rarely or does not count.
+class PointMakerTest {
+    private static final Tier TIER = new Tier("cold", 255);
+
+    private Instant now = Instant.ofEpochSecond(1_800_000_000);
+    private final FeedVolume volume = new FeedVolume(new Turns(), () -> now);
+    private final ModelStore store = new ModelStore(() -> now);
+    private final Moments moments = new Moments(volume, store);
+    private String settings = "";
+    private Runnable afterSnapshot = () -> volume.write("busy");
+    private TierContext context;
+    private Jobs agent;
+
+    @BeforeEach
+    void begin() throws IOException {
+        volume.states.put(TIER, new ModelState(volume, new Turns()));
+        volume.snapshotMade = snapshot -> {
+            moments.remember(snapshot);
+            afterSnapshot.run();
+        };
+        context = TierContext.of(volume, TIER, store, () -> now, new SplittableRandom(1));
+        var policies = new HashMap<String, Policy>();
+        agent = new Jobs(context, () -> policies.computeIfAbsent(settings,
+                more -> Policy.parse("bucket.url = \"s3://model\", history.keep = 3 days\n" + more)), false, _ -> {});
+        volume.mkdir("d");
+        IntStream.range(0, 20).forEach(nr -> volume.write("d/" + nr));
+    }
+
+    private void run(Job... jobs) {
+        for (var job : jobs) {
+            assertDoesNotThrow(() -> agent.perform(new Schedule.Run(job, 0), _ -> {}));
+        }
+    }
+
+    private void passDays(int days) {
+        for (int day = 0; day < days; day++) {
+            // A longer step would count as a jump of the clock.
+            now = now.plus(Duration.ofHours(12));
+            run(Job.UPKEEP);
+            now = now.plus(Duration.ofHours(12));
+            run(Job.DAMAGE, Job.UPKEEP, Job.COPY, Job.COPY, Job.COPY);
+            volume.write("busy");
+            run(Job.POINT, Job.COPY, Job.HISTORY);
+        }
+    }
+
+    private void requirePoints(int count) throws IOException {
+        assertThat(moments.complete()).hasSize(count);
+        moments.requireRestorable(moments.complete());
+        assertThat(volume.snapshots().getSnapshotsList()).isEmpty();
+    }
+
+    private PointState state() throws IOException {
+        return new PointFile(context.state()).read();
+    }
+
+    private List<Integer> linesOfParts() throws IOException {
+        var counts = new ArrayList<Integer>();
+        context.points().readChain(state().getChain().getLastPart(), lines -> counts.addFirst(lines.size()));
+        return counts;
+    }
+
+    private List<TierFinding> findings() throws IOException {
+        return TierFinding.of(new Backlog(TIER).measure(new MountedTier(volume, context.state()), now.getEpochSecond()));
+    }
+
+    @Test
+    void a_point_costs_what_has_changed_and_expires_with_the_history() throws IOException {
+        passDays(8);
+        requirePoints(3);
+        assertThat(linesOfParts()).startsWith(23).endsWith(1, 1, 1, 1);
+        settings = "history.point-every = never";
+        passDays(5);
+        requirePoints(0);
+        assertThat(store.objects.keySet()).filteredOn(ObjectKeys::isPack).as("that of d, and four versions of busy").hasSize(5);
+    }
+
+    @Test
+    void a_young_file_is_uploaded_once() throws IOException {
+        afterSnapshot = () -> {};
+        context.state().create(PointFile.REQUESTED);
+        run(Job.POINT);
+        now = now.plusSeconds(600);
+        run(Job.COPY, Job.COPY, Job.COPY);
+        requirePoints(1);
+        assertThat(store.objects.keySet()).filteredOn(ObjectKeys::isPack).hasSize(1);
+    }
+
+    @Test
+    void a_point_finds_contents_that_were_repacked() throws IOException {
+        passDays(2);
+        var pack = TIER.copy(volume.file(volume.find("d/0"))).object();
+        IntStream.range(1, 20).forEach(nr -> volume.write("d/" + nr));
+        passDays(6);
+        assertThat(store.deleted).contains(pack);
+        requirePoints(3);
+    }
+
+    @Test
+    void a_deletion_that_the_feed_has_forgotten_is_in_the_next_point() throws IOException {
+        passDays(1);
+        volume.remove("d/3");
+        volume.forgetRemovedNames();
+        passDays(1);
+        requirePoints(2);
+    }
+
+    @Test
+    void a_directory_that_moves_into_the_selection_brings_its_contents() throws IOException {
+        settings = "copy.except = [\"/d\"]";
+        passDays(2);
+        volume.rename("d", "kept", 0);
+        afterSnapshot = () -> volume.remove("kept");
+        context.state().create(PointFile.REQUESTED);
+        run(Job.POINT);
+        assertThat(moments.complete()).hasSize(3);
+        moments.requireRestorable(List.of(moments.complete().getLast()));
+    }
+
+    @Test
+    void a_full_volume_gets_its_room_and_the_missing_point_shows() throws IOException {
+        afterSnapshot = () -> run(Job.RELEASE);
+        volume.freePercent = 8;
+        passDays(1);
+        volume.freePercent = 4;
+        passDays(2);
+        assertThat(volume.file(volume.find("d/0")).hasOffline()).isTrue();
+        assertThat(state().getTrouble()).contains("runs full");
+        assertThat(findings()).isEmpty();
+        passDays(1);
+        assertThat(findings()).containsExactly(TierFinding.POINT_OVERDUE);
+        volume.freePercent = 10;
+        passDays(1);
+        assertThat(findings()).isEmpty();
+        requirePoints(1);
+    }
+
+    @Test
+    void a_point_that_lacks_contents_does_not_count() throws IOException {
+        store.refused = ObjectKeys.PACKS;
+        passDays(2);
+        assertThat(state().getTrouble()).contains("20 more files could not be copied");
+        requirePoints(0);
+        store.refused = "nothing";
+        passDays(1);
+        requirePoints(1);
+    }
+
+    @Test
+    void a_bad_part_is_refused_and_a_new_chain_begins() throws IOException {
+        passDays(1);
+        store.objects.get(state().getChain().getLastPart())[20] ^= 1;
+        assertThatThrownBy(() -> requirePoints(1)).hasMessageContaining("cannot be read");
+        settings = "verify.every = 30 days";
+        run(Job.VERIFY, Job.VERIFY, Job.POINT);
+        moments.requireRestorable(List.of(moments.complete().getLast()));
+        store.objects.remove(state().getChain().getLastPart());
+        passDays(4);
+        requirePoints(3);
+        assertThat(store.objects.keySet()).filteredOn(key -> key.contains("/parts/")).hasSize(4);
+    }
+
+    @Test
+    void a_locked_history_locks_all_that_a_point_needs() throws IOException {
+        settings = "history.lock = compliance";
+        passDays(6);
+        var newest = moments.complete().getLast();
+        now = now.plus(Duration.ofDays(3));
+        store.objects.keySet().removeIf(key -> !store.isLocked(key));
+        moments.requireRestorable(List.of(newest));
+    }
+
+    @Test
+    @Tag("slow")
+    void an_interrupted_point_goes_on_from_a_new_snapshot() throws IOException {
+        for (int nr = 0; nr < 10_200; nr++) {
+            volume.mkdir("d/sub" + nr);
+            volume.commit();
+        }
+        volume.write("last");
+        long last = volume.find("last");
+        volume.whileRead = ino -> volume.deleteTemporarySnapshots(_ -> ino == last);
+        context.state().create(PointFile.REQUESTED);
+        run(Job.POINT);
+        requirePoints(0);
+        volume.remove("d/sub1");
+        volume.write("d/1");
+        // This is what a killed agent leaves.
+        volume.createSnapshot(TemporarySnapshots.nameFor(TIER.name()));
+        new PointFile(context.state()).write(state().toBuilder().setUnderWay(true).build());
+        run(Job.POINT);
+        requirePoints(1);
+        assertThat(linesOfParts()).hasSize(2).last().matches(lines -> lines < 300);
+    }
+}
