@@ -41,6 +41,10 @@ public final class MountShare {
     /// In hand as well, and taken last. With parity they share a sector with blocks that may be committed, which a torn write of
     /// that sector would endanger.
     private final ExtentSet slack = new ExtentSet();
+    /// Compaction empties these ranges.
+    private ExtentSet draining = new ExtentSet();
+    /// The free blocks there. They are in hand until a commit returns them, and are taken only on a full volume.
+    private final ExtentSet drained = new ExtentSet();
     private final ExtentSet dataReserved = new ExtentSet();
     private final ExtentSet dataReferred = new ExtentSet();
     private SpaceTerms terms = SpaceTerms.NONE;
@@ -76,6 +80,7 @@ public final class MountShare {
         supply.metadata().forEach(metadata::add);
         supply.data().forEach(data::add);
         supply.data().forEach(this::updateSlack);
+        supply.data().forEach(this::setAsideDrained);
         terms = supply.terms();
         toldLow = false;
         if (supply.answersCommit()) dataInCommit = metadataReturning = dataReturning = 0;
@@ -87,6 +92,32 @@ public final class MountShare {
         metadataKept = Math.min(metadataKept, recall.metadataBlocksKept());
         dataKept = Math.min(dataKept, recall.dataBlocksKept());
         if (recall.urgent() && dataBlocks() > dataKept) roomAhead.giveAll(data::add);
+    }
+
+    /// Replaces the ranges that compaction empties.
+    public void drain(List<Extent> ranges) {
+        var former = drained.takeLowest(Long.MAX_VALUE);
+        former.forEach(data::add);
+        former.forEach(this::updateSlack);
+        draining = new ExtentSet(ranges);
+        roomAhead.giveAll(data::add);
+        ranges.forEach(this::setAsideDrained);
+    }
+
+    private void setAsideDrained(Extent blocks) {
+        if (draining.isEmpty()) return;
+        for (var part : draining.within(blocks.start(), blocks.end(), Integer.MAX_VALUE)) {
+            data.removeWithin(part).forEach(drained::add);
+            slack.removeWithin(part).forEach(drained::add);
+        }
+    }
+
+    private ExtentSet lastResort() {
+        return slack.isEmpty() ? drained : slack;
+    }
+
+    private boolean canReturnDrained() {
+        return !drained.isEmpty() && returnableBlocks() > terms.overwriteReserve();
     }
 
     public SpaceTerms terms() {
@@ -135,7 +166,7 @@ public final class MountShare {
         // With parity a stream's last block moves after each commit, and stays in the stream's room.
         var extent = goal > 0 && sectorBlocks.applyAsInt(goal) > 1 ? roomAhead.take(count, goal) : null;
         if (extent == null) extent = data.takeFit(count, goal > 0 && data.contains(goal, count) ? goal : nextReplacement);
-        if (extent == null) extent = (data.isEmpty() ? slack : data).takeUpTo(count, 0);
+        if (extent == null) extent = (data.isEmpty() ? lastResort() : data).takeUpTo(count, 0);
         if (extent == null) return null;
         dataReserved.add(extent);
         nextReplacement = extent.end();
@@ -167,7 +198,7 @@ public final class MountShare {
             roomAhead.giveAll(data::add);
             return reserveWithRoom(count, goal, 0, 0);
         }
-        if (extent == null) extent = slack.takeUpTo(count, goal);
+        if (extent == null) extent = lastResort().takeUpTo(count, goal);
         if (extent == null) return null;
         dataReserved.add(extent);
         if (extent.count() == count && room > 0) keepRoom(extent.end(), room);
@@ -254,6 +285,7 @@ public final class MountShare {
         dataReserved.remove(reserved);
         data.add(reserved);
         updateSlack(reserved);
+        setAsideDrained(reserved);
     }
 
     /// Items of the open transaction refer to the blocks from now on.
@@ -267,6 +299,7 @@ public final class MountShare {
     public List<Extent> takeDataSurplus() {
         long surplus = Math.max(0, returnableBlocks() - dataKept);
         var taken = new ArrayList<Extent>();
+        takeSpare(drained, drained.within(0, Long.MAX_VALUE, SURPLUS_EXTENTS_MAX), taken);
         if (exchanging || (terms.serverHasLong() && slack.blocks() > Math.min(EXTENTS_KEPT, data.blocks() / 8))) {
             takeSpare(slack, slack.toList(), taken);
         }
@@ -288,7 +321,7 @@ public final class MountShare {
     }
 
     private long returnableBlocks() {
-        return data.blocks() + slack.blocks();
+        return data.blocks() + slack.blocks() + drained.blocks();
     }
 
     private void takeSpare(ExtentSet from, List<Extent> extents, List<Extent> taken) {
@@ -311,6 +344,10 @@ public final class MountShare {
     /// A large write or a stream rather waits for long extents than takes fragments: for those that are being discarded, or for a commit
     /// that exchanges the fragments at the server. Null when it need not wait, or would gain nothing.
     public Shortage avoidFragments(long wanted, long goal) {
+        if (!drained.isEmpty() && drained.blocks() + slack.blocks() == dataBlocks()) {
+            if (canReturnDrained()) return Shortage.AWAIT_COMMIT;
+            if (!terms.dataLow()) return terms.discardingBlocks() > 0 ? Shortage.AWAIT_DISCARD : Shortage.AWAIT_COMMIT;
+        }
         // Even a small write waits rather than take slack.
         boolean onlySlack = !slack.isEmpty() && slack.blocks() == dataBlocks();
         long run = Math.clamp(wanted, onlySlack ? FRAGMENT_BLOCKS : 0, LONG_BLOCKS);
@@ -346,7 +383,7 @@ public final class MountShare {
 
     /// Whether a commit would give recalled blocks back.
     public boolean hasSurplus() {
-        return returnableBlocks() > dataKept || metadata.blocks() > metadataKept;
+        return returnableBlocks() > dataKept || metadata.blocks() > metadataKept || canReturnDrained();
     }
 
     // ---- metadata

@@ -37,6 +37,11 @@ public final class SnapshotBlocks {
         return periods.isEmpty() ? 0 : usedBlocks - kept.blocks() - periods.getLast().born.blocks();
     }
 
+    /// Whether no snapshot has a block of the range, in which so many blocks are in use.
+    public boolean hasNoneOf(Extent range, long usedBlocks) {
+        return periods.isEmpty() || periods.getLast().born.blocksWithin(range.start(), range.end()) == usedBlocks;
+    }
+
     void create() {
         periods.add(new Period());
     }

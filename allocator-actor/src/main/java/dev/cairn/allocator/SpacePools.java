@@ -363,6 +363,13 @@ public final class SpacePools {
         return space == Role.DATA ? dataFree.blocksWithin(from, to) : metadataAvail.blocksWithin(from, to) + metadataFreed.blocksWithin(from, to);
     }
 
+    /// How many of the data blocks are neither free nor in a share.
+    public long usedDataBlocks(Extent blocks) {
+        long used = blocks.count() - freeBlocks(Role.DATA, blocks);
+        for (var share : shares.values()) used -= share.data.blocksWithin(blocks.start(), blocks.end());
+        return used;
+    }
+
     /// Whether all the blocks are in the free pools.
     public boolean isFree(Role space, Extent blocks) {
         return space == Role.DATA ? dataFree.contains(blocks) : freeBlocks(space, blocks) == blocks.count();

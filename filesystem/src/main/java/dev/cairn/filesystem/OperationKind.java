@@ -27,9 +27,11 @@ public enum OperationKind {
 
     CREATE(Hold.ALLOCATE), TMPFILE(Hold.ALLOCATE), MKNOD(Hold.ALLOCATE), MKDIR(Hold.ALLOCATE), SYMLINK(Hold.ALLOCATE),
     LINK(Hold.ALLOCATE), RENAME_WHITEOUT(Hold.ALLOCATE), SETXATTR(Hold.ALLOCATE), FALLOCATE(Hold.ALLOCATE),
-    REWRITE(Hold.ALLOCATE), STAGE(Hold.ALLOCATE), MOVE_BLOCKS(Hold.ALLOCATE), RESTORE(Hold.ALLOCATE), UNDELETE(Hold.ALLOCATE),
+    STAGE(Hold.ALLOCATE), MOVE_BLOCKS(Hold.ALLOCATE), RESTORE(Hold.ALLOCATE), UNDELETE(Hold.ALLOCATE),
     /// What a file has already is overwritten as long as anybody likes, also where the kernel has kept the pages of a mapping.
-    PLAN_WRITE(Hold.MAY_ALLOCATE);
+    PLAN_WRITE(Hold.MAY_ALLOCATE),
+    /// Compaction has to go on while metadata is low, because it makes the room for more.
+    REWRITE(Hold.MAY_ALLOCATE);
 
     private final Hold hold;
 

@@ -2,6 +2,7 @@ package dev.cairn.filesystem.data;
 
 import static dev.cairn.transaction.Errno.ESTALE;
 
+import dev.cairn.block.Extent;
 import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.CopyNote;
 import dev.cairn.filesystem.Extents;
@@ -12,6 +13,7 @@ import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
@@ -22,6 +24,7 @@ import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.function.LongConsumer;
+import java.util.stream.Stream;
 
 /// The operations of a scrub. None of them changes a file's contents, version or times.
 public final class Scrubbing {
@@ -79,6 +82,13 @@ public final class Scrubbing {
         FileData.planRead(tx, ino, first * BLOCK, (end - first) * BLOCK, plan);
         plan.firstSums = new long[(int) Extents.blocks(plan.bytes)];
         return inode;
+    }
+
+    /// As [#planNext], for blocks that a walk without locks has found. ESTALE when the file has changed there.
+    public static void planRead(ReadTx tx, long ino, Mapping part, DataPlan plan) {
+        tx.lockToRead(ino);
+        if (!shares(tx, ino, part.first() * BLOCK + 1, part)) throw ESTALE.failure();
+        planNext(tx, ino, part.first() * BLOCK, (int) (part.count() * BLOCK), plan);
     }
 
     /// The next online extent between `offset` and the file's end, or null.
@@ -174,6 +184,26 @@ public final class Scrubbing {
     public static Outcome planRewrite(Tx tx, DataPlan read, DataPlan write) {
         Writes.planRewrite(tx, read.ino, read.dataVersion, read.offset, read.bytes, write);
         return Outcome.DONE;
+    }
+
+    /// The blocks of the data space that a plan reads or writes.
+    public static List<Extent> places(DataPlan plan) {
+        return Stream.concat(plan.stored.stream(), plan.pieces.stream().map(piece -> piece.blocks)).map(Mapping::blocks).toList();
+    }
+
+    /// Gives the beginning of a preallocated extent other blocks. A write that is under way there is planned again.
+    ///
+    /// @return how many blocks have moved. ESTALE when the file has changed there
+    public static long moveUnwritten(Tx tx, long ino, Mapping part) {
+        tx.lockInode(ino, LockMode.WRITE);
+        var inode = Inodes.loadRegular(tx, ino);
+        if (inode.truncating() || !shares(tx, ino, 0, part)) throw ESTALE.failure();
+        if (!tx.maySplitExtent()) throw Errno.ENOSPC.failure();
+        var place = tx.reserveReplacement(part.count(), 0);
+        if (place == null) throw tx.lackOfData();
+        Extents.replace(tx, inode, new Mapping(part.first(), place.count(), place.start(), Extents.UNWRITTEN));
+        Inodes.storeUnchanged(tx, inode);
+        return place.count();
     }
 
     /// The attributes `cairn.hide.copy.TIER` of a file, the newest copy first.

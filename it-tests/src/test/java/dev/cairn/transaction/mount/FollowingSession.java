@@ -27,7 +27,8 @@ public final class FollowingSession {
         this.carryOut = carryOut;
         effects = new Effects(_ -> {}, clock.getAsLong());
         session = new ServerSession(fsid, rid, effects);
-        follower = new MapFollower(io, METERS, effects, session);
+        follower = new MapFollower(io, METERS, effects, session, _ -> {});
+        io.chunks().compaction.setAble(false);
     }
 
     /// Runs a step at the present time, and carries out its effects.

@@ -6,6 +6,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.Threads;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.client.WriteCaller;
@@ -43,6 +44,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.IntFunction;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /// What the scrub looks at: the live volume, or one snapshot ([#inOrNull]). `cairn status` shows its waits under the name "scrub".
@@ -253,16 +255,25 @@ final class ScrubView {
 
     /// Writes `contents` to fresh blocks in place of the range of `read`, if they fit into so many extents.
     boolean rewrite(DataPlan read, MemorySegment contents, int extentsMax) throws DeviceException {
-        var write = new DataPlan();
+        return rewrite(read, new DataPlan(), contents, write -> write.bytes() >= read.bytes() && write.segments() <= extentsMax);
+    }
+
+    /// @param write a new plan, which may come to cover only the beginning of the range
+    boolean rewrite(DataPlan read, DataPlan write, MemorySegment contents, Predicate<DataPlan> acceptable) throws DeviceException {
         try {
             return !readOnly.getAsBoolean() && client.write(OperationKind.REWRITE, write, tx -> Scrubbing.planRewrite(tx, read, write),
-                    null, new Rewrite(client, read.bytes(), contents, extentsMax)) == VolumeClient.Written.DONE;
+                    null, new Rewrite(client, contents, acceptable)) == VolumeClient.Written.DONE;
         } catch (Errno.Failure e) {
             return declined(e);
         }
     }
 
-    private record Rewrite(VolumeClient client, long bytes, MemorySegment from, int extentsMax) implements WriteCaller {
+    /// See [Scrubbing#moveUnwritten].
+    long moveUnwritten(long ino, Mapping part) {
+        return client.run(NAME, OperationKind.REWRITE.hold(), null, tx -> Scrubbing.moveUnwritten(tx, ino, part));
+    }
+
+    private record Rewrite(VolumeClient client, MemorySegment from, Predicate<DataPlan> acceptable) implements WriteCaller {
         @Override
         public Outcome run(OperationKind kind, DataPlan plan, Function<Tx, Outcome> attempt) {
             return client.run(NAME, kind.hold(), plan.pin(), attempt);
@@ -270,7 +281,7 @@ final class ScrubView {
 
         @Override
         public boolean accepts(DataPlan plan) {
-            return plan.bytes() >= bytes && plan.segments() <= extentsMax;
+            return acceptable.test(plan);
         }
 
         @Override

@@ -1,5 +1,6 @@
 package dev.cairn.maintenance.scrub;
 
+import dev.cairn.block.DeviceException;
 import dev.cairn.block.Worker;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.link.Link;
@@ -86,6 +87,8 @@ public final class Scrubber implements AutoCloseable {
     private final Worker repairer = new Worker("damage", TIDY_EVERY, this::work);
     /// Apart from the repairer, which may wait for a tier.
     private final Worker tender = new Worker("scrub", TEND_EVERY, this::tendPasses);
+    private final Compactor compactor;
+    private final Worker compacting = new Worker("compaction", TEND_EVERY, this::compact);
     private final Object saving = new Object();
     private ScrubReport saved;
     private volatile boolean closed;
@@ -122,6 +125,8 @@ public final class Scrubber implements AutoCloseable {
         pass = new Pass(around, this::newInspection, saved);
         verifications = new Verifications(around, this::newInspection, saved.getVerificationsList());
         repaired = Counter.builder("cairn.data.repaired.blocks").description("Damaged blocks replaced from a tier").register(meters);
+        var moved = Counter.builder("cairn.compaction.moved.bytes").description("File data that compaction has moved").register(meters);
+        compactor = new Compactor(mount, bytes -> moved.increment((double) bytes));
         failedReads = Counter.builder("cairn.data.checksum.errors").description("Requests that met a wrong checksum").register(meters);
     }
 
@@ -138,6 +143,7 @@ public final class Scrubber implements AutoCloseable {
         scrubber.retryRepairs();
         scrubber.repairer.start();
         scrubber.tender.start();
+        scrubber.compacting.start();
         return scrubber;
     }
 
@@ -258,11 +264,13 @@ public final class Scrubber implements AutoCloseable {
             passes.addAll(verifications.cancel());
         }
         tender.close();
+        compacting.close();
         repairer.close();
         mount.close();
         try {
             long endNanos = System.nanoTime() + ENDS_WITHIN.toNanos();
             boolean ended = repairer.close(ENDS_WITHIN);
+            ended &= compacting.close(Duration.ofNanos(endNanos - System.nanoTime()));
             for (var one : passes) ended &= one.join(Duration.ofNanos(endNanos - System.nanoTime()));
             if (!ended) log.warn("the scrub still waits for a device, a tier or the server; unmounting anyway");
         } catch (InterruptedException e) {
@@ -290,6 +298,13 @@ public final class Scrubber implements AutoCloseable {
             examineSuspects();
         } finally {
             endReview();
+        }
+    }
+
+    /// Compaction yields to programs as a scrub does.
+    private void compact() throws DeviceException {
+        for (long beganNanos = System.nanoTime(); !closed && compactor.step(); beganNanos = System.nanoTime()) {
+            compacting.pause(Duration.ofNanos(pace.restNanos(0, 0, beganNanos, System.nanoTime())));
         }
     }
 

@@ -70,8 +70,13 @@ public record CopyOrders(LocalVolume volume, Function<CopiesReport, ClusterCopie
     }
 
     ClusterCopies setPolicy(UnaryOperator<CopyPolicy.Builder> change, boolean force, boolean dryRun) throws IOException {
-        var before = ask(ManageCopies.newBuilder()).getPolicy();
+        var present = ask(ManageCopies.newBuilder());
+        var before = present.getPolicy();
         var policy = change.apply(before.toBuilder());
+        if (policy.getReservedDisks() > before.getReservedDisks() && !present.hasForecast()) {
+            throw new QuorumException("a reserve needs several disks and a server of Cairn 0.6; "
+                    + "run 'cairn device add PATH DIR', or upgrade all machines");
+        }
         if (policy.getDataK() != 0 && before.getDataK() == 0) {
             // An older server would read 4+2 as three replicas.
             RunningUpgrade.requireNewSlots(volume.devices().label(), volume.keyring(), Formats.V5);

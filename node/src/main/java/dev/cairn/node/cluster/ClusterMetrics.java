@@ -63,6 +63,10 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
         gauges.add("cairn_fragments", fragments, Labels.of("kind", "parity"), copies.getParity().getParityFragments());
         gauges.add("cairn_conversion_left_bytes", "Data that has yet to get its new form", Labels.EMPTY,
                 (double) copies.getConversion().getBytesLeft());
+        gauges.add("cairn_rebuild_excess_bytes", "Data beyond what a disk's rebuild has room for", Labels.EMPTY,
+                (double) copies.getRebuildExcessBytes());
+        gauges.add("cairn_compaction_left_bytes", "What compaction has yet to move", Labels.EMPTY,
+                (double) copies.getCompactionBytesLeft());
         gauges.add("cairn_underprotected_bytes", "In use, with too few copies", Labels.EMPTY, (double) copies.getUnderprotectedBytes());
         gauges.add("cairn_unreachable_bytes", "In use, and only on devices that are out", Labels.EMPTY,
                 (double) copies.getUnreachableBytes());

@@ -6,6 +6,7 @@ import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.RebuildForecast;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.ChunkMap;
@@ -17,6 +18,7 @@ import dev.cairn.text.Bytes;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 
@@ -75,6 +77,9 @@ public sealed class CopiesView permits PairView {
             copies.setDataCopiesAfter(report.getDataCopiesAfter());
         }
         addForm(copies);
+        copies.setRebuildForecast(report.getForecast().getVerdict().name().toLowerCase(Locale.ROOT))
+                .setRebuildExcessBytes(report.getForecast().getExcessBytes()).setReservedDisks(policy.getReservedDisks())
+                .setCompactionBytesLeft(report.getCompactionBytesLeft());
         if (report.getRepairBytesLeft() > 0) {
             var repair = copies.getRepairBuilder().setBytesLeft(report.getRepairBytesLeft()).setBytesDone(report.getRepairBytesDone())
                     .setBytesPerSecond(report.getRepairBytesPerSecond()).setStalledSeconds(report.getRepairStalledSeconds());
@@ -236,6 +241,9 @@ public sealed class CopiesView permits PairView {
         if (unreadableBytes() > 0) {
             return "restore or delete the files that cannot be read from " + named(unreadable(), _ -> "");
         }
+        if (weak && report.getLacksRoom() && report.getCompactionBytesLeft() > 0) {
+            return "wait for the compaction and the repair";
+        }
         if (weak && report.getRebuildShortfallBytes() > 0 && !away.isEmpty()) {
             return "bring back or replace " + named(away, _ -> "");
         }
@@ -320,6 +328,11 @@ public sealed class CopiesView permits PairView {
             found.add(new Condition(Name.CONVERSION_STALLED,
                     "the conversion lacks room or devices, with %s left".formatted(Bytes.human(report.getUnconvertedBytes()))));
         }
+        var forecast = report.getForecast();
+        if (report.getPolicy().getReservedDisks() > 0 && out().isEmpty()
+                && (forecast.getExcessBytes() > 0 || forecast.getVerdict() == RebuildForecast.Verdict.NEEDS_DEVICE)) {
+            found.add(new Condition(Name.RESERVE_MISSING, "a reserve is set, but the room to rebuild a disk is missing"));
+        }
         var bad = report.getDevicesList().stream().filter(device -> device.getDevice().getBadBlocks() > 0
                 && nowSeconds - device.getDevice().getLastBadUnixSeconds() < BAD_BLOCKS_FOR.toSeconds()).toList();
         if (!bad.isEmpty()) {
@@ -334,6 +347,9 @@ public sealed class CopiesView permits PairView {
         var what = "too few copies of " + Bytes.human(report.getUnderprotectedBytes());
         if (!report.getLacksRoom()) {
             return new Condition(Name.TOO_FEW_COPIES, what);
+        }
+        if (report.getCompactionBytesLeft() > 0) {
+            return new Condition(Name.TOO_FEW_COPIES, what + "; compaction is making room for more");
         }
         var makeRoom = "add a device with 'cairn device add PATH DIR'%s, or delete files"
                 .formatted(machinesWithDisks() < 2 ? "" : " on another machine than the copies have");

@@ -63,6 +63,8 @@ public final class MountChunks {
     private volatile boolean inUse;
     private volatile UnaryOperator<List<Extent>> unwritten = _ -> List.of();
 
+    public final CompactionOrders compaction = new CompactionOrders();
+
     /// The view of a program that has a stopped volume for itself.
     public static MountChunks of(ChunkMap map) {
         var chunks = new MountChunks();

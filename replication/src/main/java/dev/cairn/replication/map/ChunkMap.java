@@ -1,5 +1,6 @@
 package dev.cairn.replication.map;
 
+import dev.cairn.allocator.ExtentSearch;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
@@ -275,7 +276,7 @@ public final class ChunkMap {
     ///
     /// @param runBlocksMin shorter free extents are left alone
     /// @param piecesMax    bounds how many pieces of free extents it looks at
-    public List<Extent> freeIn(Predicate<Chunk> wanted, ExtentSet free, long count, long runBlocksMin, int piecesMax) {
+    public List<Extent> freeIn(Predicate<Chunk> wanted, ExtentSearch free, long count, long runBlocksMin, int piecesMax) {
         var found = new ArrayList<Extent>();
         long from = 0;
         long left = count;

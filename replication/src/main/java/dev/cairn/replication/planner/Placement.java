@@ -1,5 +1,6 @@
 package dev.cairn.replication.planner;
 
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.ChunkMapDelta;
@@ -18,14 +19,12 @@ import java.util.TreeMap;
 ///    places: those are wholly free, and not needed for the share of metadata;
 /// 2. grows the metadata to its share, and moves it to the devices that are preferred for it ([MetadataPlacement]);
 /// 3. converts the chunks that have another code ([Conversion]), or else moves copies to unused room ([Rebalancing]);
-/// 4. makes new chunks of data from the remaining room.
+/// 4. makes new chunks of data from the remaining room, but for the operator's reserve ([RebuildRoom]).
 ///
 /// The rebuild of devices that may return must not stop the writers. It leaves them a reserve, and is **deferred** if it cannot finish.
 ///
 /// It comes to rest, because each move lessens the room that cannot be used, and only a lack of copies or metadata takes a place back.
 public final class Placement {
-    /// Gaps are cut out of chunks only up to so many pieces, because the whole map travels in one message.
-    private static final int PIECES_MAX = 200_000;
     /// @param change      the places of dropped copies have to be free when it is applied
     /// @param metadataEnd the spaces have to grow to these ends first
     /// @param unfinished  a later step may find more to do, when copies have been filled or blocks have been freed
@@ -42,53 +41,71 @@ public final class Placement {
     private final ChunkMap map;
     private final SpacePools pools;
     private final Spread spread;
-    private final long chunkUnits;
-    /// Free data of this length inside a chunk becomes a piece of its own.
-    private final long gapUnits;
-    private final List<Piece> pieces = new ArrayList<>();
+    /// See [Occupancy#compactedBytes].
+    private final long compactedBytes;
+    private final long dataLimitBytes;
+    private final List<Piece> pieces;
     private final Spares spares;
     private final ChunkHealth health;
     private StepDraft draft;
 
-    private Placement(ChunkMap map, SpacePools pools, Spread spread, long gapUnits) {
-        this.gapUnits = gapUnits;
+    private Placement(ChunkMap map, SpacePools pools, Spread spread, long compactedBytes, ExtentSet gaps) {
         this.map = map;
         this.pools = pools;
         this.spread = spread;
-        chunkUnits = spread.chunkBytes() / Room.UNIT_BYTES;
-        for (var space : Role.values()) {
-            map.chunks(space).forEach(this::cut);
-        }
+        this.compactedBytes = compactedBytes;
+        dataLimitBytes = RebuildRoom.dataLimitBytes(map.devices(), map.policy(), pools).orElse(Long.MAX_VALUE);
+        pieces = new ArrayList<>(Piece.of(map, pools, spread, Role.METADATA));
+        Piece.of(map, pools, spread, Role.DATA).forEach(piece -> pieces.addAll(piece.cutAt(gaps)));
         health = new ChunkHealth(map, spread);
         spares = new Spares(pieces, pools, health::isRegular);
         spares.mark(metadataBlocksWanted(pools, spread));
     }
 
+    /// Plans for a volume that nobody compacts.
     public static Step plan(ChunkMap map, SpacePools pools, long unixSeconds) {
+        return plan(map, pools, unixSeconds, Long.MAX_VALUE);
+    }
+
+    public static Step plan(ChunkMap map, SpacePools pools, long unixSeconds, long compactedBytes) {
         var spread = new Spread(map.devices(), map.policy(), unixSeconds);
         if (spread.usable().isEmpty()) {
             return new Step(ChunkMapDelta.getDefaultInstance(), pools.end(Role.METADATA), pools.end(Role.DATA), false, false, 0,
                     CopiesReport.ConversionWait.FOR_DEVICES);
         }
-        var placement = fitting(map, pools, spread);
-        while (placement.conversionNeedsGaps()) {
-            placement = new Placement(map, pools, spread, Math.ceilDiv(Math.min(placement.gapUnits, placement.chunkUnits), 8));
-        }
-        return placement.step();
+        return withGaps(map, pools, spread, compactedBytes).step();
     }
 
-    /// Whether the free blocks lie so scattered that a round would get next to no room.
-    private boolean conversionNeedsGaps() {
-        if (!health.converts || gapUnits == 1 || pieces.size() >= PIECES_MAX || !mayConvert()) {
-            return false;
+    /// What a conversion lacks when the free blocks lie so scattered that a round would get next to no room.
+    private long bytesLackingForConversion() {
+        if (!health.converts || !mayConvert()) {
+            return 0;
         }
         var layout = spread.layout(Role.DATA);
         long takenBytes = Room.UNIT_BYTES * pieces.stream().filter(piece -> !piece.spare || piece.chunk.space() == Role.METADATA)
                 .mapToLong(piece -> Room.units(piece.chunk, piece.chunk.staying())).sum();
         long roomBytes = spread.dataCapacityBytes(0) / layout.k() * layout.copies();
-        long spareBytes = pieces.stream().filter(piece -> piece.spare && piece.chunk.space() == Role.DATA)
-                .mapToLong(piece -> piece.chunk.bytes()).sum();
-        return Math.max(spareBytes, roomBytes - takenBytes) < Math.min(freeDataBytes() / 4, roomBytes / 100);
+        long wantedBytes = Math.min(freeDataBytes() / 4, roomBytes / 100);
+        return roomBytes - takenBytes >= wantedBytes ? 0 : wantedBytes - spareDataBytes();
+    }
+
+    private long bytesLackingForMetadata() {
+        return !isMetadataTight(pools) ? 0 : neededBytes(Role.DATA) + spread.chunkBytes()
+                - spread.dataCapacityBytes(3 * pools.metadataUsedBlocks() * Role.METADATA.blockBytes());
+    }
+
+    /// The size beyond the operator's reserve. A reserve that the files have outgrown does not take the last free space.
+    private long bytesBeyondLimit() {
+        long takenBytes = dataBytes() - freeDataBytes();
+        return health.converts || takenBytes >= dataLimitBytes ? 0 : Math.max(0, dataBytes() - dataLimitBytes);
+    }
+
+    private long dataBytes() {
+        return pools.policy().dataBlocks() * Role.DATA.blockBytes();
+    }
+
+    private long spareDataBytes() {
+        return dataBytes() - neededBytes(Role.DATA);
     }
 
     private boolean mayConvert() {
@@ -106,24 +123,40 @@ public final class Placement {
     }
 
     /// How much room the usable devices of `spread` lack for the copies of all chunks that are not spare. 0 when they fit.
-    public static long shortfallBytes(ChunkMap map, SpacePools pools, Spread spread) {
-        return fitting(map, pools, spread).shortfallBytes();
+    public static long shortfallBytes(ChunkMap map, SpacePools pools, Spread spread, long compactedBytes) {
+        return withGaps(map, pools, spread, compactedBytes).shortfallAfterCompactionBytes();
     }
 
-    /// Plans with whole chunks if their copies fit. Otherwise the gaps in them give up their places too, but no shorter ones than needed.
-    private static Placement fitting(ChunkMap map, SpacePools pools, Spread spread) {
-        var whole = new Placement(map, pools, spread, Long.MAX_VALUE);
-        long takenBytes = map.chunks(Role.DATA).stream().mapToLong(Chunk::bytes).sum() - whole.freeDataBytes();
-        boolean helps = whole.shortfallBytes() > 0 && whole.shortfallBytes(takenBytes) == 0;
-        for (long units = whole.chunkUnits; helps && units > 1; ) {
-            units = Math.ceilDiv(units, 8);
-            var finer = new Placement(map, pools, spread, units);
-            if (finer.shortfallBytes() == 0) {
-                return finer;
+    private long shortfallAfterCompactionBytes() {
+        return shortfallBytes(Math.min(compactedBytes, neededBytes(Role.DATA)));
+    }
+
+    /// Plans with whole chunks if that leaves room for everything. Otherwise the gaps in them give up their places too.
+    private static Placement withGaps(ChunkMap map, SpacePools pools, Spread spread, long compactedBytes) {
+        var whole = new Placement(map, pools, spread, compactedBytes, new ExtentSet());
+        var gaps = whole.neededGaps();
+        return gaps.isEmpty() ? whole : new Placement(map, pools, spread, compactedBytes, gaps);
+    }
+
+    private ExtentSet neededGaps() {
+        if (shortfallBytes() > 0) {
+            long lackingBytes = neededBytes(Role.DATA) - spread.dataCapacityBytes(neededBytes(Role.METADATA));
+            var found = lackingBytes > freeDataBytes() - spareDataBytes() ? new ExtentSet()
+                    : gaps(shortfallAfterCompactionBytes() == 0 ? Gaps.FEW : Long.MAX_VALUE).atLeast(lackingBytes);
+            if (!found.isEmpty()) {
+                return found;
             }
-            helps = finer.pieces.size() < PIECES_MAX;
         }
-        return whole;
+        long lackingBytes = Math.max(bytesLackingForConversion(), bytesLackingForMetadata());
+        if (lackingBytes > 0) {
+            return gaps(health.converts ? Long.MAX_VALUE : Gaps.FEW).towards(lackingBytes);
+        }
+        return bytesBeyondLimit() == 0 ? new ExtentSet() : gaps(Gaps.FEW).atLeast(bytesBeyondLimit() - spareDataBytes());
+    }
+
+    private Gaps gaps(long countMax) {
+        return new Gaps(map, pools, spread, pieces.stream().filter(piece -> !piece.free && piece.chunk.space() == Role.DATA)
+                .map(piece -> piece.chunk).toList(), countMax);
     }
 
     private long neededBytes(Role space) {
@@ -143,46 +176,6 @@ public final class Placement {
         return 3 * pools.metadataUsedBlocks() > pools.policy().metadataBlocks();
     }
 
-    /// The map gets a cut only where a piece changes.
-    private void cut(Chunk chunk) {
-        long blocksMax = Room.blocks(chunk.space(), chunkUnits * chunk.widestK());
-        long end = chunk.blocks().end();
-        for (long start = chunk.blocks().start(); start < end; ) {
-            long next = chunk.blocks().count() <= blocksMax ? end : Math.min(end, (start / blocksMax + 1) * blocksMax);
-            var part = chunk.blocks().count() <= blocksMax ? chunk : chunk.part(start, next);
-            if (gapUnits < chunkUnits && part.space() == Role.DATA && !pools.isFree(Role.DATA, part.blocks())) {
-                cutAtGaps(part);
-            } else {
-                pieces.add(new Piece(part, pools.isFree(part.space(), part.blocks())));
-            }
-            start = next;
-        }
-    }
-
-    private void cutAtGaps(Chunk chunk) {
-        int k = Math.max(chunk.widestK(), spread.layout(Role.DATA).k());
-        long unit = Room.blocks(Role.DATA, k);
-        long start = chunk.blocks().start();
-        long end = chunk.blocks().end();
-        var gap = pools.dataFree().firstFit(gapUnits * unit, start);
-        while (gap != null && gap.start() < end && pieces.size() < PIECES_MAX) {
-            long sector = start / k * k;
-            long from = sector + Math.ceilDiv(gap.start() - sector, unit) * unit;
-            long to = sector + (Math.min(gap.end(), end) - sector) / unit * unit;
-            if (from < to) {
-                if (start < from) {
-                    pieces.add(new Piece(chunk.part(start, from), false));
-                }
-                pieces.add(new Piece(chunk.part(from, to), true));
-                start = to;
-            }
-            gap = pools.dataFree().firstFit(gapUnits * unit, gap.end());
-        }
-        if (start < end) {
-            pieces.add(new Piece(chunk.part(start, end), false));
-        }
-    }
-
     /// A sixteenth of the data up to 64 GiB, at least 1/128 of it, and three times what is in use: a snapshot counts that twice.
     private static long metadataBlocksWanted(SpacePools pools, Spread spread) {
         long dataBytes = spread.dataCapacityBytes();
@@ -194,10 +187,10 @@ public final class Placement {
         long rebuildShortfallBytes = 0;
         boolean defersRebuild = false;
         if (pieces.stream().anyMatch(piece -> health.awaitsReturn(piece.chunk))) {
-            defersRebuild = shortfallBytes() > 0;
+            defersRebuild = shortfallAfterCompactionBytes() > 0;
             rebuildShortfallBytes = shortfallBytes(neededBytes(Role.DATA) + spares.reserveForWriters(spread.dataCapacityBytes()));
         }
-        draft = new StepDraft(map, pools, spread);
+        draft = new StepDraft(map, pools, spread, dataLimitBytes - dataBytes());
         removeEmptyDevices();
         // On a full volume a further replica of metadata would take the room with which the conversion makes more.
         boolean scarce = health.converts && mayConvert() && freeDataBytes() < 4 * neededBytes(Role.METADATA);
@@ -221,7 +214,8 @@ public final class Placement {
             }
         }
         markUnverified();
-        boolean unfinished = lacksRoom || health.converts || map.devices().stream().anyMatch(ChunkHealth::leavesMap)
+        boolean unfinished = lacksRoom || health.converts || bytesBeyondLimit() > 0
+                || map.devices().stream().anyMatch(ChunkHealth::leavesMap)
                 || irregular.stream().anyMatch(piece -> piece.chunk.copies().size() > spread.copies(piece.chunk.space()));
         return new Step(draft.change.build(), metadataEnd, draft.dataAddresses.end, unfinished, lacksRoom,
                 lacksRoom ? rebuildShortfallBytes : 0, health.converts ? conversionWait : CopiesReport.ConversionWait.FOR_NOTHING);
@@ -240,6 +234,7 @@ public final class Placement {
         if (draft.waitsForRoom) {
             return CopiesReport.ConversionWait.FOR_NOTHING;
         }
+        shrinkToLimit();
         if (!health.converts || lacksRoom || !mayConvert()) {
             Rebalancing.forGrowth(draft).moveChunks(pieces, health::isRegular);
             draft.growData(Domain::projectedUnits);
@@ -248,6 +243,18 @@ public final class Placement {
         }
         Rebalancing.evenOutMetadata(draft, pieces, pools.policy().metadataBlocks() * Role.METADATA.blockBytes(), health::isRegular);
         return CopiesReport.ConversionWait.FOR_ROOM;
+    }
+
+    private void shrinkToLimit() {
+        long leftBytes = bytesBeyondLimit();
+        for (var piece : pieces.reversed()) {
+            if (leftBytes > 0 && piece.spare && !piece.changed && piece.chunk.space() == Role.DATA && !draft.isFull()) {
+                int k = piece.chunk.widestK();
+                var _ = draft.shorten(piece, k, Math.ceilDiv(leftBytes, k * Room.UNIT_BYTES));
+                leftBytes -= piece.chunk.bytes();
+                draft.unplace(piece);
+            }
+        }
     }
 
     /// Repair copies without checksums. So a new copy has to be verified, and so has each one that stays while another one leaves.

@@ -21,7 +21,7 @@ import org.jspecify.annotations.NullMarked;
 @NullMarked
 final class Spares {
     /// Of the data that the remaining devices can hold.
-    private static final int WRITERS_RESERVE_PERCENT = 2;
+    static final int WRITERS_RESERVE_PERCENT = 2;
 
     private final List<Piece> pieces;
     private final SpacePools pools;

@@ -136,7 +136,7 @@ public final class Spread {
     }
 
     /// While a device is out and not yet lost, nobody knows how much room there is. The size of the volume stays as it is then.
-    boolean isAllIn() {
+    public boolean isAllIn() {
         return usable.values().stream().noneMatch(VolumeDevice::getOut);
     }
 

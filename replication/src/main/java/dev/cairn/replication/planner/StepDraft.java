@@ -33,8 +33,11 @@ final class StepDraft {
     /// Places were given up for the next step, so this one hands out no further room.
     boolean waitsForRoom;
     private final DropRule drops;
+    private final long growthBytesMax;
 
-    StepDraft(ChunkMap map, SpacePools pools, Spread spread) {
+    /// @param growthBytesMax of the space of data
+    StepDraft(ChunkMap map, SpacePools pools, Spread spread, long growthBytesMax) {
+        this.growthBytesMax = growthBytesMax;
         this.map = map;
         this.spread = spread;
         drops = new DropRule(map, spread.unixSeconds);
@@ -181,7 +184,9 @@ final class StepDraft {
     boolean addChunk(Addresses addresses, ToLongFunction<Domain> roomUnits, long unitsMin) {
         var space = addresses.space;
         var layout = spread.layout(space);
-        var found = findPlaces(layout, roomUnits, unitsMin, chunkUnits);
+        long unitsMax = space == Role.METADATA ? chunkUnits
+                : Math.min(chunkUnits, (growthBytesMax - addresses.givenBlocks * space.blockBytes()) / layout.k() / Room.UNIT_BYTES);
+        var found = unitsMax < unitsMin ? Optional.<Places>empty() : findPlaces(layout, roomUnits, unitsMin, unitsMax);
         found.ifPresent(places -> {
             var blocks = addresses.take(Room.blocks(space, places.units * layout.k()), layout.k());
             addCopies(new Piece(new Chunk(space, blocks, List.of(), List.of()), true), layout, places.devices);

@@ -15,6 +15,7 @@ import dev.cairn.replication.map.Copy;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -33,6 +34,7 @@ final class MapFollower {
     private final CoordinatorMeters meters;
     private final Effects effects;
     private final ServerSession session;
+    private final RoundFollower rounds;
     private boolean asking;
     private boolean flushing;
     private boolean copying;
@@ -43,18 +45,20 @@ final class MapFollower {
     private long settledAtNanos;
     private long logAgainAtNanos;
 
-    MapFollower(ChunkIo io, CoordinatorMeters meters, Effects effects, ServerSession session) {
+    MapFollower(ChunkIo io, CoordinatorMeters meters, Effects effects, ServerSession session, Consumer<List<Extent>> drain) {
         this.meters = meters;
         this.io = io;
         this.effects = effects;
         this.session = session;
         chunks = io.chunks();
+        rounds = new RoundFollower(chunks.compaction, drain);
         logAgainAtNanos = effects.nowNanos;
     }
 
     /// Comes first for each message, because whatever else it says may build on its version of the map.
     void heard(ServerMessage message) {
         chunks.require(message.getMapVersion(), message.getTerm());
+        rounds.heard(message);
         if (message.hasMapDelta()) {
             if (message.getMapDelta().getVersion() == chunks.version() + 1) {
                 message.getMapDelta().getDevicesList().forEach(this::logChange);
@@ -119,10 +123,11 @@ final class MapFollower {
         long settled = chunks.settledVersion();
         var reports = chunks.reports();
         if (follow.build().equals(FollowMap.getDefaultInstance()) && reports.isEmpty() && settled == toldVersion
-                && session.term() == toldTerm) {
+                && session.term() == toldTerm && !rounds.needsServer()) {
             return;
         }
         asking = true;
+        rounds.addTo(follow);
         toldVersion = settled;
         toldTerm = session.term();
         session.ask(ServerRequest.newBuilder().setFollowMap(follow.setSettledVersion(settled)

@@ -48,6 +48,10 @@ final class CopiesCommand extends Cairn.Subcommand {
             description = "How long a device may be out before its copies are rebuilt elsewhere. Default: 900.")
     Integer rebuildAfterSeconds;
 
+    @Option(names = "--reserve", paramLabel = "DISKS",
+            description = "Keep room to rebuild so many dead disks. The size in df shrinks by that. Default: 0.")
+    Integer reservedDisks;
+
     @Option(names = "--force", description = "Ask for more copies even if they do not fit. That leaves no free space.")
     boolean force;
 
@@ -91,7 +95,7 @@ final class CopiesCommand extends Cairn.Subcommand {
         } else if (tried.hasDataCopiesAfter()) {
             announce("data", tried.getDataCopies(), tried.getDataCopiesAfter());
         }
-        if (data != null && tried.hasOutlook()) {
+        if ((data != null || reservedDisks != null) && tried.hasOutlook()) {
             print("%s", CopiesText.outlook(tried.getOutlook()));
         }
         if (metadata != null) {
@@ -127,7 +131,7 @@ final class CopiesCommand extends Cairn.Subcommand {
         }
         var code = Optional.ofNullable(data).map(form -> parsed(() -> Code.parse(form), why -> "--data is %s: %s".formatted(form, why)));
         var settings = code.map(form -> "&data=" + form.toString().replace("+", "%2B")).orElse("")
-                + setting("--metadata", "metadata", metadata)
+                + setting("--metadata", "metadata", metadata) + setting("--reserve", "reserve", reservedDisks)
                 + (metadataOn == null ? "" : "&metadata_on=" + metadataOn)
                 + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate(rate));
         var dir = environment().absolute(dirArgument);
@@ -139,6 +143,9 @@ final class CopiesCommand extends Cairn.Subcommand {
             var tried = tryOrder(node, "do=try-set&force=" + force + settings, dryRun);
             if (tried.isEmpty() && code.filter(Code::hasParity).isPresent()) {
                 throw new CommandFailure("the node's version lacks parity; run 'cairn restart DIR' on each machine first");
+            }
+            if (reservedDisks != null && tried.filter(answer -> !answer.getRebuildForecast().isEmpty()).isEmpty()) {
+                throw new CommandFailure("the node's version lacks the reserve; run 'cairn restart DIR' on each machine first");
             }
             tried.filter(_ -> !json).ifPresent(this::announce);
             if (dryRun.stops(this)) {

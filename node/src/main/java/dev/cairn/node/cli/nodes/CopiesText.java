@@ -6,6 +6,7 @@ import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.BiConsumer;
 import java.util.stream.Collectors;
 
@@ -23,6 +24,11 @@ final class CopiesText {
                     copies.hasParity() ? copies.getDataForm() + " fragments" : copies.getDataCopies(), copies.getMetadataCopies(),
                     count(copies.getDevicesCount(), "device"), count(machines, "machine")));
         }
+        forecast(copies).ifPresent(text -> line.accept("headroom", text
+                + (copies.getReservedDisks() == 0 ? "" : "; the reserve is set to " + count(copies.getReservedDisks(), "disk"))));
+        if (copies.getCompactionBytesLeft() > 0) {
+            line.accept("compacting", Bytes.human(copies.getCompactionBytesLeft()) + " left to move out of sparse chunks");
+        }
         var removing = copies.getDevicesList().stream()
                 .filter(device -> device.getState().equals("removing") && device.getWhyOut().isEmpty()).map(ClusterDevice::getNr).toList();
         if (!removing.isEmpty()) {
@@ -34,6 +40,19 @@ final class CopiesText {
         if (copies.hasRepair()) {
             line.accept("repair", repair(copies.getRepair()));
         }
+    }
+
+    private static Optional<String> forecast(ClusterCopies copies) {
+        var excess = Bytes.human(copies.getRebuildExcessBytes());
+        return Optional.ofNullable(switch (copies.getRebuildForecast()) {
+            case "fits" -> "the rebuild of any one disk would fit";
+            case "after_compaction" -> "the rebuild of any one disk would fit after compaction, which runs by itself";
+            case "lacks_room" -> "too little to rebuild every disk: delete %s, or keep a new disk at hand".formatted(excess);
+            case "scattered" -> ("too little to rebuild every disk, by %s: the free space lies between blocks that cannot move; "
+                    + "delete the snapshots, mount read-write, or keep a new disk at hand").formatted(excess);
+            case "needs_device" -> "too few disks to rebuild every one: keep a new disk at hand";
+            default -> null;
+        });
     }
 
     /// @param form as `--data` takes it

@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server.decision;
 
+import dev.cairn.allocator.ExtentSearch;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.MountShare;
@@ -13,22 +14,27 @@ import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.planner.Spread;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Predicate;
-import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import java.util.stream.LongStream;
 
 /// Chooses the free data blocks of a refill. As long as there is such room, new data goes where it gets all its copies, and where one
 /// of them is on the writer's machine. That copy needs no network, neither for the write nor when the machine reads it.
 public final class DataChoice {
     private static final int STRIPED_SHARE_BLOCKS_MIN = 8 * Stripes.BLOCKS;
     private static final int CANDIDATE_EXTENTS_MAX = 1 << 14;
+    /// 64 KiB. Only compaction fills shorter gaps before a free chunk is opened, because streams would crawl in them.
+    private static final int GAP_BLOCKS_MIN = 16;
 
+    public final WithheldBlocks withheld;
     private final ServerState state;
     private Set<Integer> failing = Set.of();
 
     DataChoice(ServerState state) {
         this.state = state;
+        withheld = new WithheldBlocks(state);
     }
 
     /// Names the devices that are in but may take no writes, such as a sparse file on a full file system.
@@ -61,19 +67,21 @@ public final class DataChoice {
             var local = devices(device -> device.getNodeId().equals(node) && !unsound.contains(device.getNr()));
             Predicate<Chunk> sound = chunk -> chunk.copies().stream()
                     .allMatch(copy -> !unsound.contains(copy.device()) || isRebuiltFragment(copy, chunk, unsound));
-            Predicate<Chunk> near = sound.and(chunk -> isOnAny(chunk, local));
-            boolean seeksNear = !local.isEmpty() && zoneBlocks == 0;
-            List<Supplier<List<Extent>>> choices = List.of(
-                    () -> seeksNear ? striped(rid, near, count, extentsMax) : List.of(),
-                    () -> seeksNear ? map.freeIn(near, pools.dataFree(), count, MountShare.LONG_BLOCKS, extentsMax) : List.of(),
-                    () -> striped(rid, sound, count, extentsMax),
-                    () -> unsound.isEmpty() ? List.of() : map.freeIn(sound, pools.dataFree(), count, 1, extentsMax),
-                    () -> unsound.isEmpty() ? List.of() : striped(rid, writable(rid), count, extentsMax));
-            for (var choice : choices) {
-                var found = choice.get();
-                if (!found.isEmpty() && suffice(rid, found, count)) {
+            var near = Optional.of(sound.and(chunk -> isOnAny(chunk, local))).filter(_ -> !local.isEmpty() && zoneBlocks == 0);
+            ExtentSearch all = pools.dataFree()::firstFit;
+            if (withheld.hasRound() || (!withheld.blocks().isEmpty() && zoneBlocks == 0)) {
+                var found = new Search(rid, all.without(withheld.blocks()), count, extentsMax).besideWithheld(near, sound);
+                if (!found.isEmpty()) {
                     return found;
                 }
+                // Programs come first, and their mounts would only return the round's blocks.
+                withheld.endRound();
+            }
+            var search = new Search(rid, all, count, extentsMax);
+            var found = search.best(near, sound).or(() -> unsound.isEmpty() ? Optional.empty()
+                    : search.lowest(sound, 1).or(() -> search.striped(writable(rid))));
+            if (found.isPresent()) {
+                return found.get();
             }
         }
         return preferWritable(rid, Role.DATA, pools.chooseData(HolderId.mount(rid), count, extentsMax, zoneBlocks), extentsMax);
@@ -108,12 +116,76 @@ public final class DataChoice {
                 || Copy.areDecodable(chunk.copies().stream().filter(copy -> usable.contains(copy.device())).toList());
     }
 
-    private List<Extent> striped(long rid, Predicate<Chunk> wanted, long count, int extentsMax) {
-        var pools = state.pools();
-        if (state.geometry().getDataZoneBlocks() > 0 || count < Stripes.BLOCKS || pools.policy().dataTarget() < STRIPED_SHARE_BLOCKS_MIN) {
-            return List.of();
+    /// The ways to find the blocks of one refill.
+    private final class Search {
+        private final long rid;
+        private final ExtentSearch free;
+        private final long count;
+        private final int extentsMax;
+        private final ExtentSet share;
+
+        Search(long rid, ExtentSearch free, long count, int extentsMax) {
+            this.rid = rid;
+            this.free = free;
+            this.count = count;
+            this.extentsMax = extentsMax;
+            share = state.pools().dataShare(HolderId.mount(rid));
         }
-        return new StripedRefill(state.chunks(), wanted, pools.dataFree(), pools.dataShare(HolderId.mount(rid))).choose(count, extentsMax);
+
+        Optional<List<Extent>> best(Optional<Predicate<Chunk>> near, Predicate<Chunk> sound) {
+            return near.flatMap(wanted -> striped(wanted).or(() -> lowest(wanted, MountShare.LONG_BLOCKS))).or(() -> striped(sound));
+        }
+
+        /// Empty when the refill needs withheld blocks.
+        List<Extent> besideWithheld(Optional<Predicate<Chunk>> near, Predicate<Chunk> sound) {
+            return best(near, sound).orElseGet(() -> {
+                if (withheld.hasRound()) {
+                    var found = longest(sound, 1);
+                    return found.isEmpty() ? longest(writable(rid), 1) : found;
+                }
+                var found = longest(sound, GAP_BLOCKS_MIN);
+                return found.size() == extentsMax || share.blocks() + Extent.blocks(found) >= 2 * state.pools().policy().dataLowMark()
+                        ? found : List.of();
+            });
+        }
+
+        Optional<List<Extent>> striped(Predicate<Chunk> wanted) {
+            boolean applies = state.geometry().getDataZoneBlocks() == 0 && count >= Stripes.BLOCKS
+                    && state.pools().policy().dataTarget() >= STRIPED_SHARE_BLOCKS_MIN;
+            return applies ? ifEnough(new StripedRefill(state.chunks(), wanted, free, share).choose(count, extentsMax)) : Optional.empty();
+        }
+
+        Optional<List<Extent>> lowest(Predicate<Chunk> wanted, long runBlocksMin) {
+            return ifEnough(state.chunks().freeIn(wanted, free, count, runBlocksMin, extentsMax));
+        }
+
+        private Optional<List<Extent>> ifEnough(List<Extent> found) {
+            return Optional.of(found).filter(_ -> !found.isEmpty() && suffice(rid, found, count));
+        }
+
+        /// Long gaps come first, in classes of a factor of four.
+        private List<Extent> longest(Predicate<Chunk> wanted, long runBlocksMin) {
+            var found = new ExtentSet();
+            var passed = new ExtentSet();
+            var rest = free.without(passed);
+            long[] runs = LongStream.concat(LongStream.of(count), LongStream.iterate(4 * Stripes.BLOCKS, run -> run > 0, run -> run / 4))
+                    .filter(run -> run >= runBlocksMin && run <= count).toArray();
+            for (long run : runs) {
+                var gap = rest.firstFit(run, 0);
+                for (; gap != null && found.blocks() < count && found.extents() < extentsMax; gap = rest.firstFit(run, gap.start())) {
+                    var usable = new Extent(gap.start(), Math.min(gap.count(), count - found.blocks()));
+                    for (var part : state.chunks().chunks(Role.DATA, usable)) {
+                        if (wanted.test(part) && found.extents() < extentsMax) {
+                            found.add(part.blocks());
+                            passed.add(part.blocks());
+                        } else {
+                            passed.include(state.chunks().chunkAt(Role.DATA, part.blocks().start()).blocks());
+                        }
+                    }
+                }
+            }
+            return found.toList();
+        }
     }
 
     private Set<Integer> devices(Predicate<VolumeDevice> which) {

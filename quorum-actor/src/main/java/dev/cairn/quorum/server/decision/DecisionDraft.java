@@ -80,7 +80,8 @@ public final class DecisionDraft {
     }
 
     public ServerMessage.Builder stamped(ServerMessage.Builder message) {
-        return message.setTerm(state.term()).setFormat(state.format()).setMapVersion(state.chunks().version());
+        return message.setTerm(state.term()).setFormat(state.format()).setMapVersion(state.chunks().version())
+                .setCompactionRound(dataChoice.withheld.round().getId());
     }
 
     public void reply(long rid, long requestNr, ServerReply.Builder reply) {

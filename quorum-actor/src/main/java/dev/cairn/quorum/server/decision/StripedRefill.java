@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server.decision;
 
+import dev.cairn.allocator.ExtentSearch;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.Stripes;
 import dev.cairn.block.DeviceLabel.Role;
@@ -22,14 +23,14 @@ final class StripedRefill {
     private static final int CHUNKS_MAX = 512;
     private static final int SLICES = 32;
 
-    private final ExtentSet free;
+    private final ExtentSearch free;
     /// With parity, each disk gets only a k-th of a stripe.
     private final long stripeBlocks;
     /// The blocks of chunks that have a free stripe, by their devices.
     private final Map<List<Integer>, Deque<Extent>> ranges = new LinkedHashMap<>();
     private final Map<Integer, Long> heldBlocks = new HashMap<>();
 
-    StripedRefill(ChunkMap map, Predicate<Chunk> wanted, ExtentSet free, ExtentSet share) {
+    StripedRefill(ChunkMap map, Predicate<Chunk> wanted, ExtentSearch free, ExtentSet share) {
         this.free = free;
         stripeBlocks = (long) Stripes.BLOCKS * Math.max(1, map.policy().getDataK());
         for (var held = share.firstFit(Stripes.BLOCKS, 0); held != null; held = share.firstFit(Stripes.BLOCKS, held.end())) {

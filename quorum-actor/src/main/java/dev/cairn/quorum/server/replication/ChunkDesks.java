@@ -25,6 +25,7 @@ public final class ChunkDesks {
     public final OperatorDesk operators;
     private final PlacementDesk placement;
     private final ProtectionDesk protection;
+    private final LongPredicate works;
 
     /// @param timeOfDay in milliseconds since 1970
     public ChunkDesks(ServerState state, ServerSettings settings, LongPredicate lives, LongPredicate isHeard, NodeTable nodes,
@@ -33,7 +34,7 @@ public final class ChunkDesks {
         maps = new MapDesk(state, lives);
         mirror = new MirrorDesk(state, maps);
         healing = new HealingDesk(state, maps, unixSeconds);
-        LongPredicate works = lives.and(isHeard);
+        works = lives.and(isHeard);
         devices = new DeviceDesk(state, maps, nodes, settings, works, unixSeconds);
         copies = new CopyDesk(state, maps, devices, works);
         salvage = new SalvageDesk(maps, copies);
@@ -56,6 +57,7 @@ public final class ChunkDesks {
         devices.tick(draft);
         maps.tick(draft);
         copies.tick(draft, nowNanos);
+        placement.compaction.retainWorkers(works);
         // The planner comes first, because each drop makes it wait.
         placement.tick(draft);
         if (maps.placesAreFree()) {
@@ -78,6 +80,7 @@ public final class ChunkDesks {
         answer.addAllHealing(healing.foundBad(draft, follow.getDamagedList()));
         follow.getSalvageList().forEach(block -> salvage.heard(draft, block));
         verification.heard(draft, rid, follow);
+        placement.compaction.heard(draft, rid, follow, answer);
         copies.ended(draft, rid, follow.getEnded(), nowNanos);
         if (follow.getEnded().getCopiedCount() > 0) {
             devices.written();

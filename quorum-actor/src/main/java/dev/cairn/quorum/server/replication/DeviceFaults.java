@@ -81,7 +81,7 @@ final class DeviceFaults {
                 unixSeconds);
         // A device whose copies have no other place is better than none.
         series.faulted = spread.isLost(out) && spread.layout(Role.DATA).isComplete()
-                && !map.isNeeded(device.getNr()) && Placement.shortfallBytes(map, state.pools(), spread) == 0;
+                && !map.isNeeded(device.getNr()) && Placement.shortfallBytes(map, state.pools(), spread, Long.MAX_VALUE) == 0;
         return series.faulted ? Optional.of(out) : Optional.empty();
     }
 }

@@ -20,10 +20,12 @@ import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.planner.DropRule;
 import dev.cairn.replication.planner.Placement;
+import dev.cairn.replication.planner.RebuildRoom;
 import dev.cairn.replication.planner.Spread;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.function.LongSupplier;
 
@@ -32,6 +34,7 @@ import java.util.function.LongSupplier;
 public final class OperatorDesk {
     private static final long DEVICE_BYTES_MIN = 1 << 20;
     private static final long DEVICE_BYTES_MAX = 1L << 56;
+    private static final int RESERVED_DISKS_MAX = 8;
 
     /// The order is not carried out.
     private static final class Refusal extends Exception {
@@ -116,6 +119,10 @@ public final class OperatorDesk {
         }
         var spread = new Spread(devices.values(), policy, unixSeconds.getAsLong());
         requireDisksForParity(order, map, Spread.code(policy), spread);
+        var limitBytes = RebuildRoom.dataLimitBytes(devices.values(), policy, state.pools());
+        if (policy.getReservedDisks() > map.policy().getReservedDisks()) {
+            requireRoomForReserve(limitBytes);
+        }
         long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy()
                 ? shortfallBytes(draft, order, map, devices, policy, spread) : 0;
         var change = ChunkMapDelta.newBuilder();
@@ -135,15 +142,28 @@ public final class OperatorDesk {
             copies.giveUpUnreadable(draft, order.getRemoveList());
         }
         return CopiesReport.newBuilder().setShortfallBytes(shortfallBytes).setDataCopiesAfter(spread.layout(Role.DATA).fatalDisks())
-                .setGivenUpBytes(givenUpBytes).setOutlook(outlook(policy, spread)).build();
+                .setGivenUpBytes(givenUpBytes).setOutlook(outlook(policy, spread, limitBytes)).build();
     }
 
-    private CopiesReport.Outlook.Builder outlook(CopyPolicy policy, Spread spread) {
+    private void requireRoomForReserve(OptionalLong limitBytes) throws Refusal {
+        if (limitBytes.isEmpty()) {
+            throw new Refusal("without so many disks the others could not hold all copies apart; "
+                    + "reserve fewer, or add disks with 'cairn device add PATH DIR'");
+        }
+        long excessBytes = state.report().getData().getUsed() * Role.DATA.blockBytes() - limitBytes.getAsLong();
+        if (excessBytes >= 0) {
+            throw new Refusal("the data is %d MiB too large for this reserve; add a device or delete files first"
+                    .formatted(Math.ceilDiv(excessBytes + 1, 1 << 20)));
+        }
+    }
+
+    private CopiesReport.Outlook.Builder outlook(CopyPolicy policy, Spread spread, OptionalLong limitBytes) {
         var data = spread.layout(Role.DATA);
         var metadata = spread.layout(Role.METADATA);
         int lacking = data.wanted().copies() - data.now().copies();
         int disks = Math.min(data.fatalDisks() - lacking, metadata.fatalDisks());
-        return CopiesReport.Outlook.newBuilder().setPolicy(policy).setDataBytes(Placement.dataCapacityBytes(state.pools(), spread))
+        return CopiesReport.Outlook.newBuilder().setPolicy(policy)
+                .setDataBytes(Math.min(limitBytes.orElse(Long.MAX_VALUE), Placement.dataCapacityBytes(state.pools(), spread)))
                 .setDataBytesBefore(state.pools().policy().dataBlocks() * Role.DATA.blockBytes()).setFewestDisks(disks)
                 .setFewestMachines(Math.min(Math.ceilDiv(disks, data.now().perMachine()), metadata.fatalMachines()));
     }
@@ -276,6 +296,9 @@ public final class OperatorDesk {
             throw new Refusal("with %s the metadata needs %d copies to survive as much as the data; give --metadata 0 for the default"
                     .formatted(Spread.code(policy), Spread.replicasMin(policy)));
         }
+        if (policy.getReservedDisks() < 0 || policy.getReservedDisks() > RESERVED_DISKS_MAX) {
+            throw new Refusal("the reserve can be 0 to %d disks".formatted(RESERVED_DISKS_MAX));
+        }
         if (policy.getScrubEveryDays() < 0) {
             throw new Refusal("the number of days between scrubs is negative");
         }
@@ -299,7 +322,7 @@ public final class OperatorDesk {
         if (!order.getForce() && removed.stream().anyMatch(device -> !device.getOut())) {
             requireWorkingDomains(spread);
         }
-        long shortfallBytes = Placement.shortfallBytes(map, state.pools(), spread);
+        long shortfallBytes = protection.shortfallBytes(map, spread);
         var before = Spread.effective(map.policy());
         var after = Spread.effective(policy);
         boolean endsMachine = removed.stream().anyMatch(device -> devices.values().stream()
@@ -309,7 +332,7 @@ public final class OperatorDesk {
         if (shortfallBytes > 0 && needsRoom && !order.getForce()) {
             // Mounts may hold the blocks of deleted files. The node repeats the order while the figure in this text falls.
             draft.askBack(0, false, true);
-            throw new Refusal(("the copies would not fit: the devices lack %d MiB, and small gaps between files do not count; "
+            throw new Refusal(("the copies would not fit: the devices lack %d MiB, and small gaps in snapshots do not count; "
                     + "add a device or delete files first, or go on with --force").formatted(Math.ceilDiv(shortfallBytes, 1 << 20)));
         }
         return shortfallBytes;

@@ -24,6 +24,7 @@ public final class PlacementDesk {
     private static final int CALM_TICKS = 2;
     private static final int DEFERRED_TICKS_MAX = 10;
 
+    final CompactionDesk compaction;
     private final ServerState state;
     private final MapDesk maps;
     private final LongSupplier unixSeconds;
@@ -34,6 +35,8 @@ public final class PlacementDesk {
     private long ticksSinceStep;
     private boolean unfinished;
     private boolean lacksRoom;
+    /// The last step has found no room, although the devices are large enough.
+    private boolean starved;
     private long rebuildShortfallBytes;
     private CopiesReport.ConversionWait conversionWait = CopiesReport.ConversionWait.FOR_NOTHING;
 
@@ -41,6 +44,7 @@ public final class PlacementDesk {
         this.state = state;
         this.maps = maps;
         this.unixSeconds = unixSeconds;
+        compaction = new CompactionDesk(state, unixSeconds);
     }
 
     boolean lacksRoom() {
@@ -81,10 +85,14 @@ public final class PlacementDesk {
         var map = maps.map();
         var pools = state.pools();
         ticksSinceStep++;
-        if (!map.hasOwnedDevices() || !maps.placesAreFree()) {
+        if (!map.hasOwnedDevices()) {
             return;
         }
         var situation = situation();
+        // On a large map, one look at every chunk is enough for a tick.
+        if ((compaction.tick(draft, situation, starved) && map.chunkCount() > CHUNKS_PER_TICK) || !maps.placesAreFree()) {
+            return;
+        }
         calmTicks = situation.equals(lastSeen) ? calmTicks + 1 : 0;
         lastSeen = situation;
         if (calmTicks < CALM_TICKS && map.devices().size() > 1 && deferredTicks++ < DEFERRED_TICKS_MAX) {
@@ -98,7 +106,7 @@ public final class PlacementDesk {
             return;
         }
         openJournalAreas(draft);
-        var step = Placement.plan(map, pools, unixSeconds.getAsLong());
+        var step = Placement.plan(map, pools, unixSeconds.getAsLong(), compaction.compactedBytes());
         ticksSinceStep = 0;
         unfinished = step.unfinished();
         lacksRoom = step.lacksRoom();
@@ -107,6 +115,8 @@ public final class PlacementDesk {
             draft.askBack(0, false, true);
         }
         conversionWait = step.conversionWait();
+        starved = (lacksRoom && rebuildShortfallBytes == 0)
+                || (step.isEmpty() && (Placement.isMetadataTight(pools) || conversionWait == CopiesReport.ConversionWait.FOR_ROOM));
         plannedFor = step.isEmpty() ? situation : List.of();
         if (!step.isEmpty()) {
             carryOut(draft, step);

@@ -5,7 +5,9 @@ import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Protection;
 import dev.cairn.replication.planner.Spread;
 import java.time.Duration;
@@ -50,6 +52,13 @@ final class ProtectionDesk {
         tick = settings.tick();
     }
 
+    /// The room that the devices of `spread` would lack for all copies, even after compaction.
+    long shortfallBytes(ChunkMap map, Spread spread) {
+        boolean compacts = state.chunks().hasOwnedDevices() && spread.usableDrives() > 0;
+        return Placement.shortfallBytes(map, state.pools(), spread,
+                compacts ? placement.compaction.survey(spread).compactedBytes() : Long.MAX_VALUE);
+    }
+
     void tick() {
         var map = state.chunks();
         ticksSinceCount++;
@@ -86,6 +95,7 @@ final class ProtectionDesk {
         }
         var report = counted.toBuilder().setLacksRoom(placement.lacksRoom()).setRebuildShortfallBytes(placement.rebuildShortfallBytes())
                 .setConversionWait(placement.conversionWait());
+        placement.compaction.describe(report);
         copies.troubles().forEach((copy, trouble) -> report.getDevicesBuilderList().stream()
                 .filter(device -> device.getDevice().getNr() == copy.device()).forEach(device -> device.setTrouble(trouble.why())));
         var unreadable = copies.errors.stuckBy(ReadErrors.Stuck::source);

@@ -82,6 +82,8 @@ class FreeExtentsTest {
         System.out.printf("%s, once %d %% full: %d free extents%n", form, reachedPercent, pools.dataFree().extents());
         measure("1000 scattered extents are freed", 20, () -> freeScatteredBlocks(1000));
         measure("a checkpoint", 5, () -> assertThat(volume.state.snapshot().getSerializedSize()).isLessThan((int) (8 * EXTENTS)));
+        volume.followRound(0);
+        measure("a tick that plans compaction", 100, volume::tick);
         measure("a refill", 20, () -> assertThat(volume.draft.dataChoice.choose(RID, 0, 512)).isNotEmpty());
         pools.createSnapshot();
         freeScatteredBlocks(20_000);

@@ -8,11 +8,13 @@ import dev.cairn.allocator.HolderId;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CompactionRound;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.MapFollowed;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
@@ -156,6 +158,14 @@ public final class PlacedVolume {
     void verified(VolumeDevice asked) {
         verification.heard(draft, RID, FollowMap.newBuilder().setVerifies(true)
                 .addVerified(Verification.newBuilder().setDevice(asked.getNr()).setVersion(asked.getVerifyVersion())).build());
+    }
+
+    /// The mount offers to compact, and hears of the present round.
+    CompactionRound followRound(long finishedRound) {
+        var answer = MapFollowed.newBuilder();
+        placement.compaction.heard(draft, RID, FollowMap.newBuilder().setCompacts(true).setFinishedRound(finishedRound).build(), answer);
+        placement.compaction.retainWorkers(_ -> true);
+        return answer.getRound();
     }
 
     /// Lets the planner take a step or two, and runs no job.

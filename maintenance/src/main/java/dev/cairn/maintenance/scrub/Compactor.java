@@ -1,0 +1,204 @@
+package dev.cairn.maintenance.scrub;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.allocator.Stripes;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.filesystem.Extents;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Keys;
+import dev.cairn.filesystem.Mapping;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.Scrubbing;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.proto.CompactionRound;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.Losses;
+import dev.cairn.replication.planner.Spread;
+import dev.cairn.transaction.CommittedItems;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.function.LongConsumer;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.NullMarked;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Moves the blocks of files out of the ranges of a round of compaction. No item leads from a block to its file, so it walks over all
+/// committed extents without locks, and locks only the files that it moves. What it cannot move stays for a later round. One thread.
+@NullMarked
+final class Compactor {
+    private static final Logger LOG = LoggerFactory.getLogger(Compactor.class);
+    private static final int ITEMS_PER_STEP = 1024;
+    private static final int MOVE_BLOCKS_MAX = Stripes.BLOCKS;
+
+    private record Move(long ino, Mapping part) {}
+
+    private final ScrubView live;
+    private final LongConsumer movedBytes;
+    private final Deque<Move> moves = new ArrayDeque<>();
+    private MemorySegment buffer = MemorySegment.NULL;
+    private long roundId;
+    private ExtentSet ranges = new ExtentSet();
+    /// The walk goes on at this block of this file.
+    private long nextIno = Inode.ROOT_INO;
+    private long nextBlock;
+    /// The walk is a circle that begins where the last one stopped, so rounds that are cut short still reach every file.
+    private long firstIno;
+    private boolean wrapped;
+    private boolean walked;
+    private boolean needsNewest;
+
+    Compactor(ScrubView live, LongConsumer movedBytes) {
+        this.live = live;
+        this.movedBytes = movedBytes;
+    }
+
+    /// Does a little of the work, and returns whether there was any.
+    boolean step() throws DeviceException {
+        var orders = live.chunks().compaction;
+        boolean able = !live.readOnly.getAsBoolean();
+        orders.setAble(able);
+        var round = orders.pending().orElse(null);
+        if (round == null || !able) {
+            return false;
+        }
+        if (round.getId() != roundId) {
+            begin(round);
+        } else if (!moves.isEmpty()) {
+            move(moves.removeFirst());
+        } else if (!walked) {
+            walk();
+        } else {
+            orders.finish(round);
+        }
+        return true;
+    }
+
+    private void begin(CompactionRound round) {
+        roundId = round.getId();
+        ranges = new ExtentSet(Extent.of(round.getBlocksList()));
+        moves.clear();
+        goTo(nextIno);
+        firstIno = nextIno;
+        wrapped = false;
+        walked = false;
+        needsNewest = true;
+    }
+
+    private void goTo(long ino) {
+        nextIno = ino;
+        nextBlock = 0;
+    }
+
+    private void walk() {
+        var items = live.committed(needsNewest);
+        try {
+            var candidates = items.committed().search(live.files, null);
+            for (int left = ITEMS_PER_STEP; left > 0 && !walked; left--) {
+                var next = candidates.skip(Keys.inode(nextIno));
+                var inode = next == null ? null : Scrubbing.nextInode(items, next.first(), _ -> {});
+                if (wrapped && (inode == null || inode.ino >= firstIno)) {
+                    walked = true;
+                } else if (inode == null) {
+                    wrapped = true;
+                    goTo(Inode.ROOT_INO);
+                    break;
+                } else {
+                    left -= findMoves(items, inode, left);
+                }
+            }
+            needsNewest = false;
+        } catch (CommittedItems.Unreadable | Errno.Failure e) {
+            // A merge may have freed the block. Only the newest manifest proves damage, which is the scrub's to report.
+            if (needsNewest) {
+                LOG.warn("compaction skips inode {}, whose metadata cannot be read: {}", nextIno, e.getMessage());
+                goTo(nextIno + 1);
+            }
+            needsNewest = true;
+        }
+    }
+
+    /// Returns how many extents it has looked at.
+    private int findMoves(ReadTx items, Inode inode, int extentsMax) {
+        if (inode.ino != nextIno) {
+            goTo(inode.ino);
+        }
+        var extents = new Extents.Walk(items, inode, nextBlock);
+        for (int count = 0; count < extentsMax; count++) {
+            var extent = extents.next();
+            if (extent == null) {
+                goTo(inode.ino + 1);
+                return count;
+            }
+            nextBlock = extent.end();
+            // The end of a file's range holds scratch blocks, to which a write is about to return.
+            if (extent.online() || (extent.unwritten() && extent.end() < Extents.BLOCKS_MAX / 2)) {
+                for (var blocks : ranges.within(extent.place(), extent.blocks().end(), Integer.MAX_VALUE)) {
+                    long first = extent.first() + blocks.start() - extent.place();
+                    moves.add(new Move(inode.ino, extent.slice(first, first + blocks.count())));
+                }
+            }
+        }
+        return extentsMax;
+    }
+
+    private void move(Move move) throws DeviceException {
+        var part = move.part;
+        try {
+            long doneBlocks = part.unwritten() ? live.moveUnwritten(move.ino, part)
+                    : rewrite(move.ino, part.slice(part.first(), Math.min(part.end(), part.first() + MOVE_BLOCKS_MAX)));
+            if (doneBlocks < part.count()) {
+                moves.addFirst(new Move(move.ino, part.slice(part.first() + doneBlocks, part.end())));
+            }
+        } catch (Errno.Failure e) {
+            if (e.errno() != Errno.ESTALE && e.errno() != Errno.ENOSPC) {
+                throw e;
+            }
+        }
+    }
+
+    /// Returns how many blocks have moved, or have to stay.
+    private long rewrite(long ino, Mapping part) throws DeviceException {
+        if (buffer.byteSize() == 0) {
+            buffer = Arena.ofAuto().allocate((long) MOVE_BLOCKS_MAX * Sizes.BLOCK_BYTES, Sizes.BLOCK_BYTES);
+        }
+        var read = new DataPlan();
+        live.get(tx -> {
+            Scrubbing.planRead(tx, ino, part, read);
+            return read;
+        });
+        var damage = live.read(read, buffer);
+        if (damage != null) {
+            LOG.warn("compaction leaves inode {} at offset {} in its place: {}; run 'cairn scrub start DIR'", ino, read.offset(), damage);
+            return part.count();
+        }
+        var write = new DataPlan();
+        if (!live.rewrite(read, write, buffer, plan -> isGoodPlace(Scrubbing.places(plan), part.blocks()))) {
+            return part.count();
+        }
+        movedBytes.accept(write.bytes());
+        return Extents.blocks(write.bytes());
+    }
+
+    /// A move never costs a block protection.
+    private boolean isGoodPlace(List<Extent> places, Extent source) {
+        return places.stream().noneMatch(ranges::overlaps) && live.chunks().look(map -> {
+            int before = fatalLosses(map, source).max().orElse(0);
+            return places.stream().flatMapToInt(place -> fatalLosses(map, place))
+                    .allMatch(after -> after >= Math.min(before, Spread.code(map.policy()).m() + 1));
+        });
+    }
+
+    private static IntStream fatalLosses(ChunkMap map, Extent blocks) {
+        return map.chunks(Role.DATA, blocks).stream().mapToInt(part -> Losses.fatal(
+                part.copies().stream().filter(copy -> map.isIn(copy) && !map.missesAny(copy, part.blocks())).toList(), Copy::device));
+    }
+}

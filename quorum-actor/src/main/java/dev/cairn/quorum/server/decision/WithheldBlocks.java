@@ -1,0 +1,53 @@
+package dev.cairn.quorum.server.decision;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.CompactionRound;
+import dev.cairn.quorum.state.ServerState;
+import java.util.List;
+import org.jspecify.annotations.NullMarked;
+
+/// The data blocks that refills leave alone while others are free: free chunks that a rebuild or the metadata may need, and the chunks
+/// that compaction empties. Soft state.
+@NullMarked
+public final class WithheldBlocks {
+    private final ServerState state;
+    private ExtentSet blocks = new ExtentSet();
+    private CompactionRound round = CompactionRound.getDefaultInstance();
+    private int lastSnapshotNr;
+
+    WithheldBlocks(ServerState state) {
+        this.state = state;
+    }
+
+    public void withhold(List<Extent> freeChunks) {
+        blocks = new ExtentSet(freeChunks);
+        Extent.of(round().getBlocksList()).forEach(blocks::include);
+    }
+
+    ExtentSet blocks() {
+        return blocks;
+    }
+
+    public void beginRound(CompactionRound next) {
+        round = next;
+        lastSnapshotNr = state.snapshots().lastNr();
+    }
+
+    public void endRound() {
+        round = CompactionRound.getDefaultInstance();
+    }
+
+    /// A snapshot ends the round at once, because each further move would store its blocks twice.
+    public CompactionRound round() {
+        return round.getId() != 0 && !isOvertakenBySnapshot() ? round : CompactionRound.getDefaultInstance();
+    }
+
+    public boolean isOvertakenBySnapshot() {
+        return lastSnapshotNr != state.snapshots().lastNr();
+    }
+
+    public boolean hasRound() {
+        return round().getId() != 0;
+    }
+}

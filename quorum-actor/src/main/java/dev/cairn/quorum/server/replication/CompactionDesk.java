@@ -1,0 +1,178 @@
+package dev.cairn.quorum.server.replication;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.CompactionRound;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.FollowMap;
+import dev.cairn.proto.MapFollowed;
+import dev.cairn.proto.RebuildForecast;
+import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.server.decision.WithheldBlocks;
+import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.planner.Occupancy;
+import dev.cairn.replication.planner.Spread;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.function.LongPredicate;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.NullMarked;
+
+/// Keeps whole chunks free for rebuilds and metadata: it withholds them from refills, and has a mount empty further ones in rounds.
+/// All its state is soft. docs/design/compaction.md has the rules.
+@NullMarked
+final class CompactionDesk {
+    private static final int SURVEY_TICKS_MIN = 4;
+    private static final int CHUNKS_PER_TICK = 200;
+    /// The last moves are committed, and their former blocks returned, within half a minute.
+    private static final int RETURN_TICKS = 60;
+    /// From a minute to a day.
+    private static final long RETRY_TICKS_MIN = 120;
+    private static final long RETRY_TICKS_MAX = 172_800;
+
+    private final ServerState state;
+    private final LongSupplier unixSeconds;
+    /// By rid, whether the mount can be a worker.
+    private final Map<Long, Boolean> able = new TreeMap<>();
+    /// The ranges of the present round, each with the blocks that were not free at its start.
+    private final Map<Extent, Long> takenAtStart = new LinkedHashMap<>();
+    /// A round has got no block out of these, as when a file is damaged or an older mount holds a block.
+    private ExtentSet stuck = new ExtentSet();
+    private List<Long> workers = List.of();
+    private long retryTicks = RETRY_TICKS_MIN;
+    private long retryAtTick;
+    private long ticks;
+    private long surveyAtTick;
+    private long endAtTick = Long.MAX_VALUE;
+    private long roundCount;
+    private int failedRounds;
+    private List<Object> surveyedSituation = List.of();
+    private List<Object> surveyedUsage = List.of();
+    private RebuildForecast forecast = RebuildForecast.getDefaultInstance();
+    private long compactedBytes = Long.MAX_VALUE;
+    private long leftBytes;
+
+    CompactionDesk(ServerState state, LongSupplier unixSeconds) {
+        this.state = state;
+        this.unixSeconds = unixSeconds;
+    }
+
+    void heard(DecisionDraft draft, long rid, FollowMap follow, MapFollowed.Builder answer) {
+        able.put(rid, follow.getCompacts());
+        var round = draft.dataChoice.withheld.round();
+        if (round.getId() != follow.getKnownRound()) {
+            answer.setRound(round);
+        }
+        if (round.getWorkerRid() == rid && round.getId() == follow.getFinishedRound()) {
+            endAtTick = Math.min(endAtTick, ticks + RETURN_TICKS);
+        }
+    }
+
+    /// A mount that falls silent loses its round.
+    void retainWorkers(LongPredicate works) {
+        able.keySet().retainAll(state.mounts().keySet());
+        workers = able.keySet().stream().filter(rid -> able.getOrDefault(rid, false) && works.test(rid)).toList();
+    }
+
+    /// See [Occupancy#compactedBytes].
+    long compactedBytes() {
+        return compactedBytes;
+    }
+
+    /// A volume without mounts is about to get one, and rebuilds nothing before that.
+    Occupancy survey(Spread spread) {
+        boolean hasWorker = !workers.isEmpty() || state.mounts().isEmpty();
+        return new Occupancy(state.chunks(), state.pools(), spread, blocks -> hasWorker && !stuck.overlaps(blocks));
+    }
+
+    void describe(CopiesReport.Builder report) {
+        if (state.chunks().hasOwnedDevices()) {
+            report.setForecast(forecast).setCompactionBytesLeft(leftBytes);
+        }
+    }
+
+    /// @param devices see [PlacementDesk#situation]
+    /// @param starved see [Occupancy#nextRound]
+    /// @return whether it has looked at every chunk
+    boolean tick(DecisionDraft draft, List<Object> devices, boolean starved) {
+        ticks++;
+        var map = state.chunks();
+        var pools = state.pools();
+        var withheld = draft.dataChoice.withheld;
+        var situation = List.<Object>of(devices, workers);
+        boolean changed = !situation.equals(surveyedSituation);
+        if (!changed && ticks < surveyAtTick) {
+            return false;
+        }
+        if (changed || ticks >= retryAtTick) {
+            stuck = new ExtentSet();
+        }
+        var usage = List.<Object>of(pools.report(0, 0), state.snapshots().lastNr(), map.chunkCount(), stuck.blocks(), starved);
+        if (!changed && takenAtStart.isEmpty() && usage.equals(surveyedUsage)) {
+            return false;
+        }
+        surveyedSituation = situation;
+        surveyedUsage = usage;
+        surveyAtTick = ticks + SURVEY_TICKS_MIN + map.chunkCount() / CHUNKS_PER_TICK;
+        var spread = new Spread(map.devices(), map.policy(), unixSeconds.getAsLong());
+        if (changed || !withheld.hasRound() || isRoundOver()) {
+            endRound(withheld, !changed && !withheld.isOvertakenBySnapshot());
+        }
+        if (endAtTick != Long.MAX_VALUE) {
+            // The worker's last freed blocks would otherwise wait for their discards.
+            draft.askBack(0, false, true);
+        }
+        if (spread.usableDrives() == 0) {
+            forecast = RebuildForecast.getDefaultInstance();
+            return false;
+        }
+        var occupancy = survey(spread);
+        forecast = occupancy.forecast();
+        compactedBytes = occupancy.isCrowded() ? occupancy.compactedBytes() : Long.MAX_VALUE;
+        // A device that is out for a moment would miss all the moves.
+        if (!withheld.hasRound() && !workers.isEmpty() && spread.isAllIn()) {
+            beginRound(withheld, occupancy.nextRound(starved));
+        }
+        withheld.withhold(withheld.hasRound() ? occupancy.freeChunks() : occupancy.neededFreeChunks());
+        leftBytes = takenAtStart.keySet().stream().mapToLong(this::takenBlocks).sum() * Role.DATA.blockBytes();
+        return true;
+    }
+
+    /// Those in use or in a share. An emptied range may have given up its place already.
+    private long takenBlocks(Extent range) {
+        var pools = state.pools();
+        return range.count() - pools.freeBlocks(Role.DATA, range) - pools.unplaced(Role.DATA).blocksWithin(range.start(), range.end());
+    }
+
+    private boolean isRoundOver() {
+        return ticks >= endAtTick || takenAtStart.keySet().stream().allMatch(range -> takenBlocks(range) == 0);
+    }
+
+    private void beginRound(WithheldBlocks withheld, List<Extent> ranges) {
+        if (!ranges.isEmpty()) {
+            ranges.forEach(range -> takenAtStart.put(range, takenBlocks(range)));
+            roundCount++;
+            withheld.beginRound(CompactionRound.newBuilder().setId((state.term() << Integer.SIZE) + roundCount)
+                    .addAllBlocks(Extent.messages(ranges)).setWorkerRid(workers.get(failedRounds % workers.size())).build());
+        }
+    }
+
+    /// @param judged the round has had its chance, so the ranges without progress rest for a while
+    private void endRound(WithheldBlocks withheld, boolean judged) {
+        var unmoved = takenAtStart.entrySet().stream().filter(range -> takenBlocks(range.getKey()) >= range.getValue()).toList();
+        if (judged && !unmoved.isEmpty()) {
+            unmoved.forEach(range -> stuck.include(range.getKey()));
+            failedRounds++;
+            retryAtTick = ticks + retryTicks;
+            retryTicks = Math.min(2 * retryTicks, RETRY_TICKS_MAX);
+        } else if (!takenAtStart.isEmpty() && stuck.isEmpty()) {
+            retryTicks = RETRY_TICKS_MIN;
+        }
+        takenAtStart.clear();
+        endAtTick = Long.MAX_VALUE;
+        withheld.endRound();
+    }
+}

@@ -1,0 +1,227 @@
+package dev.cairn.quorum.server.replication;
+
+import static dev.cairn.quorum.server.replication.PlacedVolume.MIB;
+import static dev.cairn.quorum.server.replication.PlacedVolume.RID;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.allocator.HolderId;
+import dev.cairn.allocator.SpacePools;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.RebuildForecast.Verdict;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.replication.map.Code;
+import dev.cairn.replication.planner.Spread;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.SplittableRandom;
+import java.util.TreeMap;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/// The server's side of compaction, with a mount whose moves take no time.
+@Tag("slow")
+class CompactionTest {
+    private static final HolderId MOUNT = HolderId.mount(RID);
+
+    private PlacedVolume volume;
+    private SpacePools pools;
+    private long movedBlocks;
+
+    private void make(String form, int machines, int disks) {
+        volume = new PlacedVolume(256 * MIB);
+        pools = volume.state.pools();
+        IntStream.range(1, disks).forEach(nr -> volume.add(Character.toString('a' + nr % machines), 256 * MIB));
+        order(Code.parse(form).applyTo(CopyPolicy.newBuilder().setRebuildAfterSeconds(1)));
+        settle();
+    }
+
+    private ServerReply order(CopyPolicy.Builder policy) {
+        return volume.order(ManageCopies.newBuilder().setPolicy(policy));
+    }
+
+    /// Fills the volume with files of one size, and deletes this part of them.
+    private void perforate(int fileBlocks, double part, long seed) {
+        var random = new SplittableRandom(seed);
+        var filled = pools.dataFree().toList();
+        volume.fill(1);
+        for (var extent : filled) {
+            for (long at = extent.start(); at + fileBlocks <= extent.end(); at += fileBlocks) {
+                if (random.nextDouble() < part) {
+                    delete(new Extent(at, fileBlocks));
+                }
+            }
+        }
+    }
+
+    private void delete(Extent blocks) {
+        pools.freeDataInto(MOUNT, blocks);
+        pools.returnData(MOUNT, blocks);
+    }
+
+    /// Returns how many blocks have found room.
+    private long write(long blocks) {
+        long left = blocks;
+        for (long before = -1; left > 0 && left != before; ) {
+            before = left;
+            var granted = new ExtentSet(volume.draft.dataChoice.choose(RID, 0, 512)).takeLowest(left);
+            pools.grant(MOUNT, List.of(), granted);
+            granted.forEach(extent -> pools.useData(MOUNT, extent));
+            left -= Extent.blocks(granted);
+        }
+        return blocks - left;
+    }
+
+    private void tick(int count) {
+        IntStream.range(0, count).forEach(_ -> volume.tick());
+    }
+
+    private Verdict verdict() {
+        tick(6 + volume.map.chunkCount() / 200);
+        return volume.report().getForecast().getVerdict();
+    }
+
+    private void settle() {
+        for (int rounds = 0; rounds < 50; rounds++) {
+            volume.followRound(0);
+            volume.settle();
+            long version = volume.map.version();
+            verdict();
+            var round = volume.followRound(0);
+            if (round.getId() == 0 && version == volume.map.version()) {
+                return;
+            }
+            Extent.of(round.getBlocksList()).stream().flatMap(range -> volume.map.chunks(Role.DATA, range).stream()).forEach(part -> {
+                var used = pools.dataFree().outside(part.blocks());
+                movedBlocks += write(Extent.blocks(used));
+                used.forEach(this::delete);
+            });
+        }
+        throw new AssertionError("compaction does not come to rest");
+    }
+
+    private boolean isRebuiltWithout(int nr) {
+        volume.setOut(nr, true);
+        settle();
+        return volume.report().getUnderprotectedBytes() == 0;
+    }
+
+    @Test
+    void a_rebuild_fits_when_the_forecast_has_said_so() {
+        var seen = new TreeMap<String, Integer>();
+        var wrong = new ArrayList<String>();
+        for (int seed = 0; seed < Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 600 : 12); seed++) {
+            var random = new SplittableRandom(seed);
+            int machines = List.of(1, 3, 4).get(random.nextInt(3));
+            make(List.of("2", "4+2", "3", "2+1").get(seed % 4), machines, 9 + random.nextInt(4));
+            perforate(random.nextInt(4) == 0 ? 1000 : 6 * Spread.code(volume.map.policy()).k(), 0.05 + 0.4 * random.nextDouble(), seed);
+            if (seed % 3 == 1) {
+                settle();
+            } else if (seed % 3 == 2) {
+                pools.createSnapshot();
+            }
+            var verdict = verdict();
+            boolean rebuilt = isRebuiltWithout(2 + random.nextInt(8));
+            if (!rebuilt && (verdict == Verdict.FITS || verdict == Verdict.AFTER_COMPACTION)) {
+                wrong.add("seed %d on %d machines: %s".formatted(seed, machines, verdict));
+            }
+            seen.merge(verdict + " " + rebuilt, 1, Integer::sum);
+        }
+        System.out.println(seen);
+        assertThat(wrong).isEmpty();
+        assertThat(seen).containsKeys("FITS true", "AFTER_COMPACTION true", "LACKS_ROOM false");
+    }
+
+    @Test
+    void refills_spare_the_chunks_that_compaction_has_freed_until_nothing_else_is_left() {
+        make("4+2", 1, 8);
+        perforate(20, 0.4, 1);
+        assertThat(verdict()).isEqualTo(Verdict.AFTER_COMPACTION);
+        settle();
+        assertThat(movedBlocks).isBetween(1L, pools.policy().dataBlocks() / 5);
+        write(pools.policy().dataBlocks() / 8);
+        pools.createSnapshot();
+        assertThat(verdict()).isEqualTo(Verdict.FITS);
+        long free = pools.dataFree().blocks();
+        assertThat(write(free)).isEqualTo(free);
+        assertThat(verdict()).isEqualTo(Verdict.LACKS_ROOM);
+    }
+
+    @Test
+    void blocks_of_snapshots_stay_and_the_forecast_says_so() {
+        make("4+2", 1, 8);
+        perforate(16, 0.35, 1);
+        pools.createSnapshot();
+        assertThat(verdict()).isEqualTo(Verdict.SCATTERED);
+        assertThat(isRebuiltWithout(3)).isFalse();
+        assertThat(movedBlocks).isZero();
+        pools.deleteSnapshot(0);
+        settle();
+        assertThat(volume.report().getUnderprotectedBytes()).isZero();
+    }
+
+    @Test
+    void a_round_ends_rather_than_keep_free_blocks_from_programs() {
+        make("4+2", 1, 8);
+        perforate(20, 0.4, 1);
+        verdict();
+        assertThat(volume.followRound(0).getBlocksList()).isNotEmpty();
+        long free = pools.dataFree().blocks();
+        assertThat(write(free)).isEqualTo(free);
+        assertThat(volume.followRound(0).getBlocksList()).isEmpty();
+    }
+
+    @Test
+    void chunks_that_a_round_has_not_emptied_give_way_to_others() {
+        make("4+2", 1, 8);
+        perforate(20, 0.4, 1);
+        verdict();
+        var first = volume.followRound(0);
+        volume.followRound(first.getId());
+        tick(70);
+        assertThat(volume.followRound(0).getBlocksList()).isNotEmpty().doesNotContainAnyElementsOf(first.getBlocksList());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2, 1, 4, 1", "2, 3, 9, 2", "4+2, 1, 8, 1", "4+2, 3, 12, 1"})
+    void a_full_volume_with_a_reserve_is_rebuilt(String form, int machines, int disks, int reserve) {
+        make(form, machines, disks);
+        var outlook = order(volume.map.policy().toBuilder().setReservedDisks(reserve)).getCopiesReport().getOutlook();
+        settle();
+        assertThat(volume.totalBytes(Role.DATA)).isBetween(outlook.getDataBytes() - 4 * MIB, outlook.getDataBytes());
+        volume.fill(1);
+        pools.createSnapshot();
+        for (int nr = 2; nr < 2 + reserve; nr++) {
+            assertThat(verdict()).isEqualTo(Verdict.FITS);
+            assertThat(isRebuiltWithout(nr)).isTrue();
+        }
+    }
+
+    @Test
+    void a_reserve_that_cannot_be_kept_is_refused() {
+        make("2", 1, 3);
+        volume.fill(0.9);
+        assertThat(order(CopyPolicy.newBuilder().setReservedDisks(1)).getRefused().getWhy()).contains("too large for this reserve");
+        assertThat(order(CopyPolicy.newBuilder().setReservedDisks(2)).getRefused().getWhy()).contains("reserve fewer");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2, 2, 256, true", "2, 2, 2, false", "4+2, 6, 256, true", "4+2, 6, 8, false"})
+    void metadata_grows_into_the_space_of_deleted_files(String form, int disks, int fileBlocks, boolean snapshot) {
+        make(form, 1, disks);
+        perforate(fileBlocks, 0.5, 1);
+        if (snapshot) {
+            pools.createSnapshot();
+        }
+        long before = volume.totalBytes(Role.METADATA);
+        volume.useMetadata(before * 2 / 3);
+        settle();
+        assertThat(volume.totalBytes(Role.METADATA)).isGreaterThan(2 * before - MIB);
+    }
+}
