@@ -31,8 +31,8 @@ def cairn(*words):
 
 
 class Cluster:
-    def __init__(self, cleanup, machines, disks=DISKS):
-        self.cleanup = cleanup
+    def __init__(self, cleanup, machines, disks=DISKS, disk_size="40G", options=()):
+        self.cleanup, self.disk_size = cleanup, disk_size
         self.work = Path(tempfile.mkdtemp())
         cleanup.callback(run, "rm", "-rf", "--one-file-system", self.work)
         run("gcc", "-O2", "-o", self.work / "harddisk", HERE / "harddisk.c", *run("pkg-config", "--cflags", "--libs", "fuse3").split())
@@ -41,7 +41,7 @@ class Cluster:
         for nr, mount in enumerate(self.mounts):
             mount.mkdir()
             state = self.work / f"state{nr}"
-            join = ["--join", cairn("invite", self.mounts[0]).strip()] if nr else []
+            join = ["--join", cairn("invite", self.mounts[0]).strip()] if nr else options
             cleanup.callback(lambda state=state: state.exists() and cairn("down", "--lazy", "--state", state))
             cairn("up", "--state", state, "--listen", f"127.0.57.{nr + 1}", *join, *(f"--device={loop}" for loop in loops[nr::machines]), mount)
         self.settle()
@@ -59,7 +59,7 @@ class Cluster:
 
     def disk(self, nr):
         image, model = self.work / f"image{nr}", self.work / f"disk{nr}"
-        run("truncate", "-s", "40G", image)
+        run("truncate", "-s", self.disk_size, image)
         model.mkdir()
         run(self.work / "harddisk", image, model, env={**os.environ, "DISK_MBPS": str(DISK_MBPS)})
         self.cleanup.callback(run, "umount", "-l", model)

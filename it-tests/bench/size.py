@@ -3,7 +3,8 @@
 
     size.py DIR fill:10 measure fill:100 measure expire delete refill measure
 
-A step of `fill` adds 200 000 files, a tenth of them to one directory, and preallocates 1 TiB. Step 10 makes ten snapshots, step 100 ninety.
+A step of `fill` adds 200 000 files, a tenth of them to one directory, and has the ageing generator preallocate 1 TiB in about
+20 000 more. Step 10 makes ten snapshots, step 100 ninety.
 `delete` removes a random third of the files, and `refill` makes as many new ones. The volume stays in DIR, so a later call goes on
 with it, also with another CAIRN. Empty files are made and deleted by BulkNode; `measure` uses ordinary nodes and the kernel.
 Single measurements and `expire` need `start` before them. The whole run takes 40 GB in DIR."""
@@ -24,7 +25,7 @@ ROOT = Path(__file__).resolve().parents[2]
 CAIRN = Path(os.environ.get("CAIRN", ROOT / "cairn"))
 MACHINES, DISKS, DISK_BYTES = range(3), range(18), 16 * 10**12
 # What one step adds.
-DIRECTORIES, PER_DIRECTORY, IN_LARGE_DIRECTORY, WITH_DATA, PREALLOCATED, PREALLOCATED_BYTES = 179, 1000, 20_000, 936, 64, 16 << 30
+DIRECTORIES, PER_DIRECTORY, IN_LARGE_DIRECTORY, WITH_DATA, AGED_BYTES, MEDIAN_BYTES = 179, 1000, 20_000, 1000, 1 << 40, 8 << 20
 HOST_FREE_BYTES_MIN = 20 << 30
 
 
@@ -37,6 +38,16 @@ def run(*words):
 
 def cairn(*words):
     return run(CAIRN, *words)
+
+
+def java(main, *arguments):
+    jar = next(jar for jar in (CAIRN.with_name("cairn-node.jar"), CAIRN.parent / "node/target/cairn-node.jar") if jar.exists())
+    return [f"{cairn('java-home').strip()}/bin/java", "-Xmx1g", "-XX:+UseParallelGC", "-XX:+ExitOnOutOfMemoryError",
+            "--enable-native-access=ALL-UNNAMED", "-cp", f"{jar}:{ROOT}/it-tests/target/test-classes", main, *arguments]
+
+
+def age(directory, *arguments):
+    run(*java("dev.cairn.it.AgeingDirectory", CAIRN, directory / "aged", *arguments))
 
 
 def wait_until(what, condition):
@@ -59,7 +70,7 @@ def directories(step):
     """The directories that get files in a step, with the files' numbers."""
     first = step * 10**6
     counts = [(f"{step}/{nr}", PER_DIRECTORY) for nr in range(DIRECTORIES)]
-    for path, count in *counts, ("large", IN_LARGE_DIRECTORY), (f"{step}/data", WITH_DATA), (f"{step}/preallocated", PREALLOCATED):
+    for path, count in *counts, ("large", IN_LARGE_DIRECTORY), (f"{step}/data", WITH_DATA):
         yield path, range(first, first + count)
         first += count
 
@@ -106,12 +117,9 @@ class Cluster:
 
     def start_bulk(self):
         self.down([0])
-        jar = next(jar for jar in (CAIRN.with_name("cairn-node.jar"), CAIRN.parent / "node/target/cairn-node.jar") if jar.exists())
         with open(self.states[0] / "node.log", "a") as log:
             self.bulk = subprocess.Popen(
-                [f"{cairn('java-home').strip()}/bin/java", "-Xmx1g", "-XX:+UseParallelGC", "-XX:+ExitOnOutOfMemoryError",
-                 "--enable-native-access=ALL-UNNAMED", "-cp", f"{jar}:{ROOT}/it-tests/target/test-classes", "dev.cairn.node.BulkNode",
-                 self.states[0]], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
+                java("dev.cairn.node.BulkNode", self.states[0]), text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
         wait_until("the mount", self.mount.is_mount)
         self.settle()
 
@@ -124,17 +132,17 @@ class Cluster:
     def change(self, verb, path, names):
         directory = self.mount / path
         directory.mkdir(parents=True, exist_ok=True)
-        if directory.name not in ("data", "preallocated"):
+        if directory.name != "data":
             self.order(verb, directory.stat().st_ino, " ".join(names))
             return
         for file in map(directory.joinpath, names):
             if verb == "delete":
                 file.unlink(missing_ok=True)
-            elif directory.name == "data":
-                file.write_bytes(random.randbytes(4000))
             else:
-                with open(file, "ab") as opened:
-                    os.posix_fallocate(opened.fileno(), 0, PREALLOCATED_BYTES)
+                file.write_bytes(random.randbytes(4000))
+
+    def age(self, step, *orders):
+        age(self.mount / str(step), "preallocate", MEDIAN_BYTES, *orders)
 
     def steps_done(self, phase):
         file = self.work / f"{phase}.steps"
@@ -169,8 +177,9 @@ class Cluster:
 
 def fill(cluster, end=100):
     for step in cluster.steps("fill", end):
+        cluster.age(step, f"room:{AGED_BYTES}", "age:0")
         # Each snapshot keeps the runs that merges rewrite after it. They come in two bursts, so that the host's disk is enough.
-        snapshots_after = {9: range(19, DIRECTORIES + 3, 18), 99: range(3, DIRECTORIES + 3, 2)}.get(step, [])
+        snapshots_after = {9: range(18, DIRECTORIES + 2, 18), 99: range(2, DIRECTORIES + 2, 2)}.get(step, [])
         for nr, (path, numbers) in enumerate(directories(step)):
             cluster.change("create", path, map(name, numbers))
             if nr in snapshots_after and not (cluster.mount / f".snapshots/step{step}-{nr}").exists():
@@ -187,12 +196,14 @@ def expire(cluster):
 
 def delete(cluster):
     for step in cluster.steps("delete", cluster.steps_done("fill")):
+        cluster.age(step, f"delete:{1 / 3}")
         for path, numbers in directories(step):
             cluster.change("delete", path, map(name, filter(is_deleted, numbers)))
 
 
 def refill(cluster):
     for step in cluster.steps("refill", cluster.steps_done("delete")):
+        cluster.age(step, f"room:{AGED_BYTES // 3}", "age:0")
         for path, numbers in directories(step):
             cluster.change("create", path, (f"new-{name(nr)}" for nr in filter(is_deleted, numbers)))
 

@@ -237,11 +237,16 @@ class ClusterHistory extends World {
         checkTheEnd(next.directory.quorum);
     }
 
+    /// Both spaces begin on the first disk.
+    VolumeGeometry firstSizes() {
+        return VolumeGeometry.newBuilder().setMetadataBlocks(512).setDataBlocks(16_384).build();
+    }
+
     void found() {
         var members = machines.subList(0, onlyMachine ? 1 : 3);
         installDisks(members);
-        var geometry = VolumeGeometry.newBuilder().setFormat(Formats.NEWEST).setFsid(FSID).setMetadataFirst(4).setMetadataBlocks(512)
-                .setDataFirst(64).setDataBlocks(16_384).build();
+        var geometry = VolumeGeometry.newBuilder().setFormat(Formats.NEWEST).setFsid(FSID).setMetadataFirst(4).setDataFirst(64)
+                .mergeFrom(firstSizes()).build();
         original = new Quorum(this, FirstState.onDisks(geometry, disks.stream().map(disk -> disk.describe().clearGeneration().build())
                 .toList()));
         for (var machine : members) {

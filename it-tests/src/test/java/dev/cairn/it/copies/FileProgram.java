@@ -114,7 +114,7 @@ final class FileProgram {
         }
     }
 
-    private Time now() {
+    Time now() {
         return new Time(world.time.nowNanos() / SECOND, 0);
     }
 
@@ -137,7 +137,7 @@ final class FileProgram {
         return file == null ? 0 : file.ino;
     }
 
-    private long directory(Tx tx, String path) {
+    long directory(Tx tx, String path) {
         tx.lockToRead(Inode.ROOT_INO);
         if (Inodes.loadOrNull(tx, Inode.ROOT_INO) == null) {
             Namespace.makeRoot(tx, now(), 0, 0);
@@ -235,7 +235,7 @@ final class FileProgram {
         return done.get();
     }
 
-    private void toggleSnapshot() {
+    void toggleSnapshot() {
         var change = ChangeSnapshots.newBuilder();
         if (snapshot == null) {
             snapshot = "s" + ledger.newStamp();

@@ -11,6 +11,7 @@ import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
 import dev.cairn.filesystem.SummaryRule;
 import dev.cairn.filesystem.client.AwaitedOperation;
+import dev.cairn.maintenance.scrub.SimulatedCompactor;
 import dev.cairn.maintenance.scrub.SimulatedScrubber;
 import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.replication.io.CopyWorker;
@@ -46,6 +47,7 @@ import java.util.function.Function;
 final class RealMount extends Link.Caller implements Submitter, MountListener {
     final Quorum quorum;
     final SimulatedScrubber scrubber;
+    private final SimulatedCompactor compactor;
     private final ClusterHistory world;
     private final Machine machine;
     private final DeviceDirectory disks;
@@ -63,6 +65,7 @@ final class RealMount extends Link.Caller implements Submitter, MountListener {
         scrubber = new SimulatedScrubber(machine.id, this::chunks, world.time, this::spawn,
                 SimulatedScrubber.of(this, this::status, reading, world.time, damage -> world.say(() -> "the scrub finds " + damage)),
                 machine.directory.verifications);
+        compactor = new SimulatedCompactor(this, this::status, reading, world.time, this::spawn, () -> world.count("compaction moves"));
         later(new MountEvent.Start(0));
         later(new MountEvent.Connected());
         world.time.after(0, this, this::tick);
@@ -101,6 +104,7 @@ final class RealMount extends Link.Caller implements Submitter, MountListener {
 
     private void tick() {
         current.take(new MountEvent.Tick());
+        compactor.tick();
         if (scrubber.tick()) {
             world.count("verifications");
         }

@@ -5,6 +5,7 @@ import static dev.cairn.it.copies.Block.DATA_CELLS;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
@@ -18,6 +19,7 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotTx;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -75,6 +77,13 @@ final class StoredFiles {
                 world.count("files damaged after a warning");
             }
         });
+    }
+
+    /// What programs, the change feed and tiers see of these files.
+    List<String> attributes(Collection<String> paths) {
+        return paths.stream().map(path -> Attributes.get(view, FileProgram.find(view, path))).map(inode ->
+                List.of(inode.ino, inode.size, inode.dataVersion, inode.dataSeq, inode.metaSeq, inode.ctimeSec, inode.mtimeSec).toString())
+                .toList();
     }
 
     void requireSnapshots() {

@@ -1,0 +1,21 @@
+package dev.cairn.it.copies;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.block.TestSeeds;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+@Tag("slow")
+class AgedHistoryTest {
+    @Tag("simulation")
+    @Test
+    void an_aged_volume_is_compacted_and_rebuilt_as_forecast() {
+        int histories = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 500 : 2);
+        var seeds = TestSeeds.chosenOr(1, histories).summaryStatistics();
+        var met = new Seeds(AgedHistory::new).assertSound(seeds.getMin(), seeds.getMax());
+        if (!TestSeeds.isChosen()) {
+            assertThat(met).containsKeys("compaction moves", "rebuilds", "clean checks");
+        }
+    }
+}

@@ -1,0 +1,44 @@
+package dev.cairn.maintenance.scrub;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.replication.io.ChunkIo;
+import dev.cairn.replication.io.Waiting;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.mount.MountStatus;
+import dev.cairn.transaction.mount.Submitter;
+import java.util.concurrent.Executor;
+import java.util.function.Supplier;
+
+/// Runs the real compactor on a fiber of a simulation, while its mount has a round.
+public final class SimulatedCompactor {
+    private final ScrubView view;
+    private final Compactor compactor;
+    private final Executor fibers;
+    private boolean running;
+
+    public SimulatedCompactor(Submitter mount, Supplier<MountStatus> status, ChunkIo io, Waiting time, Executor fibers, Runnable moved) {
+        view = new ScrubView(mount, status, io, time, () -> false);
+        compactor = new Compactor(view, _ -> moved.run());
+        this.fibers = fibers;
+    }
+
+    public void tick() {
+        if (!running && view.chunks().compaction.pending().isPresent()) {
+            running = true;
+            fibers.execute(() -> {
+                while (running) {
+                    running = step();
+                }
+            });
+        }
+    }
+
+    /// A step may fail when the mount is given up, and the next tick tries again.
+    private boolean step() {
+        try {
+            return compactor.step();
+        } catch (DeviceException | Errno.Failure | IllegalStateException _) {
+            return false;
+        }
+    }
+}
