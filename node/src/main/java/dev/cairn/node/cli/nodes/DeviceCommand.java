@@ -342,7 +342,8 @@ final class DeviceCommand extends Cairn.Group {
             return latest.hasRepair() ? ": " + CopiesText.repair(latest.getRepair())
                     : latest.getUnverifiedDevicesCount() > 0 ? ": a scrub verifies the copies that stay"
                     : !out.isEmpty() ? ": waiting for the return or the rebuild of " + CopiesText.devices(out)
-                    : latest.getLacksRoom() ? ": waiting for room" : "";
+                    : latest.getLacksRoom() ? ": waiting for room"
+                    : latest.getImprovement().isEmpty() ? "" : "; if that stands still, " + advice().complete(latest.getImprovement());
         }
 
         ClusterCopies order(NodeClient node, List<Integer> numbers, boolean onlyTry) throws IOException {
