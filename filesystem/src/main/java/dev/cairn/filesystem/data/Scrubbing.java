@@ -28,6 +28,9 @@ import java.util.stream.Stream;
 
 /// The operations of a scrub. None of them changes a file's contents, version or times.
 public final class Scrubbing {
+    /// The CRC32C of every page that ends with its own CRC32C.
+    private static final int CRC_RESIDUE = 0x48674bc7;
+
     private static final long BLOCK = Sizes.BLOCK_BYTES;
 
     private Scrubbing() {}
@@ -127,9 +130,9 @@ public final class Scrubbing {
         return read.stored.getFirst().place();
     }
 
-    /// The checksum of the first block of a plan from [#planNext].
-    public static long firstSum(DataPlan read) {
-        return read.stored.isEmpty() ? Checksums.NONE : read.sums[0];
+    /// Whether the checksum of a read of one block tells its bytes from former ones.
+    public static boolean rejectsStaleBytes(DataPlan read) {
+        return !read.stored.isEmpty() && read.sums[0] != Checksums.NONE && Checksums.crc(read.sums[0]) != CRC_RESIDUE;
     }
 
     /// How many blocks of a plan from [#planNext] have no checksum.

@@ -1,7 +1,6 @@
 package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
@@ -18,8 +17,6 @@ final class BlockSalvage {
     private static final Duration ASK_EVERY = Duration.ofMillis(100);
     /// A server of version 0.5 never answers.
     private static final Duration ANSWER_WITHIN = Duration.ofMinutes(1);
-    /// The CRC32C of every page that ends with its own CRC32C. It would accept a stale page too.
-    private static final int CRC_RESIDUE = 0x48674bc7;
 
     private BlockSalvage() {}
 
@@ -29,8 +26,7 @@ final class BlockSalvage {
 
     /// For the read of one block of a file. Only a checksum tells the right bytes from stale ones.
     static boolean isPossible(ScrubView view, DataPlan read) {
-        long sum = Scrubbing.firstSum(read);
-        return sum != Checksums.NONE && Checksums.crc(sum) != CRC_RESIDUE && isPossible(view, Role.DATA, Scrubbing.firstPlace(read));
+        return Scrubbing.rejectsStaleBytes(read) && isPossible(view, Role.DATA, Scrubbing.firstPlace(read));
     }
 
     /// Returns whether the block has to be read again.
