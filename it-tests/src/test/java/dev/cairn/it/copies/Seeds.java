@@ -3,9 +3,12 @@ package dev.cairn.it.copies;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.TestSeeds;
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.Executors;
@@ -18,9 +21,20 @@ import java.util.function.LongConsumer;
 record Seeds(Maker maker) {
     private static final int FAILURES_MAX = 20;
     private static final int TOLD_MAX = 3;
+    private static final Properties HINTS = readHints();
 
     interface Maker {
         World make(long seed, Omission omission, Consumer<String> log);
+    }
+
+    private static Properties readHints() {
+        try (var file = Seeds.class.getResourceAsStream("omissions.properties")) {
+            var hints = new Properties();
+            hints.load(file);
+            return hints;
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
     }
 
     /// Plays side by side. With a history for each carrier thread, a fiber hands over without waking a thread.
@@ -77,11 +91,11 @@ record Seeds(Maker maker) {
         assertThat(logs.get(1L)).hasSizeGreaterThan(100).isEqualTo(logs.get(2L));
     }
 
-    /// Finds the first history that notices the omission, and plays the same history against the product. So the product cannot lose the
+    /// Finds a history that notices the omission, and plays the same history against the product. So the product cannot lose the
     /// rule unnoticed, however the generator changes.
     void assertMissed(Omission omission, long lastSeed) {
         var harmed = new ConcurrentSkipListMap<Long, Violation>();
-        play(1, lastSeed, () -> !harmed.isEmpty(), seed -> {
+        LongConsumer mutant = seed -> {
             try {
                 maker.make(seed, omission, null).play();
             } catch (RuntimeException | Error e) {
@@ -90,7 +104,10 @@ record Seeds(Maker maker) {
                     harmed.put(seed, violation);
                 }
             }
-        });
+        };
+        long hint = Long.parseLong(HINTS.getProperty(omission.name(), "0"));
+        play(Math.max(1, hint), Math.min(hint, lastSeed), () -> false, mutant);
+        play(1, lastSeed, () -> !harmed.isEmpty(), mutant);
         assertThat(harmed).as("histories that notice it").isNotEmpty();
         System.out.println(omission + ": seed " + harmed.firstKey() + ": " + harmed.firstEntry().getValue().getMessage());
         new Seeds((seed, _, log) -> maker.make(seed, omission, log).withAllRules()).assertSound(harmed.firstKey(), harmed.firstKey());
