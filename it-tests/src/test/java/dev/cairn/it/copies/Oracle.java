@@ -15,6 +15,8 @@ import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.Losses;
+import dev.cairn.replication.planner.Spread;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.BitSet;
@@ -240,12 +242,21 @@ final class Oracle {
         return found != stamp && found >= 0;
     }
 
-    /// A block may lose protection only when all its remaining copies are good.
+    /// Whether the drop has taken the block below what the policy asks, beyond the devices that the operator has removed as dead.
+    private boolean weakens(Block block, List<Copy> goodBefore, List<Copy> good) {
+        int wanted = block.space() == Role.METADATA ? Spread.replicasMin(map.policy())
+                : Spread.code(map.policy(), good.isEmpty() ? 1 : good.getFirst().k()).m() + 1;
+        var before = goodBefore.stream().filter(copy -> !map.device(copy.device()).getEvicted() || map.isIn(copy)).toList();
+        return Losses.fatal(good, Copy::device) < Math.min(wanted, Losses.fatal(before, Copy::device));
+    }
+
+    /// A block may lose protection only when all its remaining copies are good. An absent one may stay in the map, and is not relied on.
     private void checkDrop(Block block, List<Copy> goodBefore) {
         var chunk = map.chunkAt(block.space(), block.nr());
         var good = goodCopies(block);
         if (Fragments.lossesToDestroy(good) < Fragments.lossesToDestroy(goodBefore)
-                && chunk.copies().stream().anyMatch(copy -> map.missesAny(copy, block.extent()))) {
+                && chunk.copies().stream().anyMatch(copy -> map.missesAny(copy, block.extent())
+                        && (map.isIn(copy) || weakens(block, goodBefore, good)))) {
             throw new Violation(Kind.FEWER_COPIES, "%s had %s, and has %s".formatted(block, goodBefore, good));
         }
         if (!good.containsAll(goodBefore)) {

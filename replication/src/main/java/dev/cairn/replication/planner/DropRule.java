@@ -27,9 +27,10 @@ public final class DropRule {
                 .toList(), map.policy(), unixSeconds);
     }
 
-    /// Whether an operator has removed this very device while it was out, or by force.
+    /// Whether an operator has removed this very device during its present outage, or by force.
     public static boolean isEvicted(VolumeDevice device) {
-        return device.getRemoving() && !device.getReplaced() && (device.getEvicted() || device.getAbandoned());
+        return device.getRemoving() && !device.getReplaced()
+                && ((device.getEvicted() && device.getOut()) || device.getForced() || device.getAbandoned());
     }
 
     private boolean isEvicted(Copy copy) {

@@ -55,7 +55,7 @@ public record Layout(Spread spread, Code code, Width now, Width wanted, int requ
         Function<Copy, Object> machine = copy -> spread.machine(copy.device());
         Function<Copy, Object> drive = copy -> spread.drive(copy.device());
         return Losses.fatal(copies, machine) >= Math.min(Losses.fatal(others, machine), Math.ceilDiv(fatalDisks, wanted.perMachine))
-                && (wanted.perMachine == 1 || Losses.fatal(copies, drive) >= Math.min(Losses.fatal(others, drive), fatalDisks));
+                && Losses.fatal(copies, drive) >= Math.min(Losses.fatal(others, drive), fatalDisks);
     }
 
     /// Whether the device may take a copy of a chunk that has copies on the others.

@@ -279,7 +279,7 @@ public final class DeviceDesk {
                 // A machine that was taken for dead has only been away.
                 var kept = device.getReplaced() ? device.toBuilder().clearReplaced().clearRemoving() : device.toBuilder();
                 maps.change(draft, ChunkMapDelta.newBuilder().addDevices(kept.setOut(false).clearWhyOut().clearRecoveredAt()
-                        .clearOutSinceUnixSeconds().setSinceVersion(maps.nextVersion())));
+                        .clearEvicted().clearOutSinceUnixSeconds().setSinceVersion(maps.nextVersion())));
             }
         } else if (reported.getGeneration() > device.getGeneration()) {
             watch.generationAtTick = ticks;

@@ -18,7 +18,6 @@ import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
-import dev.cairn.replication.planner.DropRule;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.RebuildRoom;
 import dev.cairn.replication.planner.Spread;
@@ -260,7 +259,7 @@ public final class OperatorDesk {
         }
         if (device != null) {
             var removed = (device.getOut() ? lost(device) : device).toBuilder().setRemoving(true).clearReplaced()
-                    .setEvicted(DropRule.isEvicted(device) || force || device.getOut());
+                    .setEvicted(device.getOut()).setForced(force || (device.getRemoving() && device.getForced()));
             devices.put(nr, removed.setAbandoned(device.getAbandoned() || (force && device.getOut())).build());
         }
     }
@@ -270,7 +269,7 @@ public final class OperatorDesk {
         if (device == null) {
             throw unknown(nr);
         }
-        devices.put(nr, device.toBuilder().clearRemoving().clearAbandoned().clearEvicted().clearReplaced().build());
+        devices.put(nr, device.toBuilder().clearRemoving().clearAbandoned().clearEvicted().clearForced().clearReplaced().build());
     }
 
     /// The planner never takes a move back, so a copy that stayed marked as leaving would move away, and later back.
