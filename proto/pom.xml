@@ -15,10 +15,22 @@
         <groupId>io.github.ascopes</groupId><artifactId>protobuf-maven-plugin</artifactId>
         <executions><execution><goals><goal>generate</goal></goals></execution></executions>
       </plugin>
-      <!-- Nobody can mend a warning about generated code, and the search for them takes a tenth of the compiler's time. -->
+      <!-- Eclipse's compiler is much faster than javac on generated code, whose warnings nobody can mend. -->
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
-        <configuration><compilerArgs><arg>-Xlint:none</arg></compilerArgs></configuration>
+        <configuration>
+          <compilerId>eclipse</compilerId>
+          <!-- It runs in Maven's JVM, which may be older than the toolchain's. -->
+          <release>17</release>
+          <proc>none</proc>
+          <showWarnings>false</showWarnings>
+          <compilerArgs combine.self="override"/>
+        </configuration>
+        <dependencies>
+          <!-- Maven 3.8 cannot load version 2.15 of this adapter. -->
+          <dependency><groupId>org.codehaus.plexus</groupId><artifactId>plexus-compiler-eclipse</artifactId><version>2.13.0</version></dependency>
+          <dependency><groupId>org.eclipse.jdt</groupId><artifactId>ecj</artifactId><version>3.43.0</version></dependency>
+        </dependencies>
       </plugin>
     </plugins>
   </build>
