@@ -99,24 +99,23 @@ record DiskProof(ServerState state, Map<Integer, BlockDevice> disks) {
         };
     }
 
-    /// Whether the disk has the volume's journal or one of its runs where this device has them. Another device may have them there too.
-    boolean hasMetadataOf(VolumeDevice device, BlockDevice disk) throws DeviceException {
+    /// Whether the disk has a run where this device has it, or the journal if the device has no runs.
+    /// Another device may have them there too.
+    static boolean hasMetadataOf(ServerState state, VolumeDevice device, BlockDevice disk) throws DeviceException {
         long fsid = state.geometry().getFsid();
-        if (device.getJournalReady() && JournalArea.of(device).scan(disk, fsid).newest().isPresent()) {
-            return true;
-        }
         var block = Arena.ofAuto().allocate(MetadataBlock.BYTES, MetadataBlock.BYTES);
         var samples = state.manifest().getRunsList().stream().flatMap(run -> Runs.liveBlocks(run).stream()
                 .map(extent -> new MetadataBlock.Expected(fsid, extent.end() - 1, run.getRunId())))
                 .flatMap(expected -> state.chunks().chunkAt(Role.METADATA, expected.address()).copies().stream()
                         .filter(copy -> copy.device() == device.getNr())
-                        .map(copy -> Map.entry(copy.byteOffset(expected.address()), expected))).limit(METADATA_SAMPLES_MAX).toList();
+                        .map(copy -> Map.entry(copy.byteOffset(expected.address()), expected)))
+                .filter(sample -> sample.getKey() >= Disk.GUARD_BYTES).limit(METADATA_SAMPLES_MAX).toList();
         for (var sample : samples) {
             disk.read(sample.getKey(), block);
             if (MetadataBlock.read(block, sample.getValue()) instanceof MetadataBlock.Whole) {
                 return true;
             }
         }
-        return false;
+        return samples.isEmpty() && device.getJournalReady() && JournalArea.of(device).scan(disk, fsid).newest().isPresent();
     }
 }

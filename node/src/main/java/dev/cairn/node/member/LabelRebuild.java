@@ -26,6 +26,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -56,6 +57,8 @@ public final class LabelRebuild {
     private final Map<Path, Disk> opened = new LinkedHashMap<>();
     private final Map<ByteString, Disk> labelled = new HashMap<>();
     private final List<Disk> unlabelled = new ArrayList<>();
+    /// Those that have given a sample of file data under some guess.
+    private final Set<Disk> sampled = new HashSet<>();
 
     private LabelRebuild(MemberFile file, Member member, List<Path> given, DeviceLabel label, Options options) {
         this.file = file;
@@ -148,6 +151,12 @@ public final class LabelRebuild {
             if (found.size() < unlabelled.size()) {
                 var next = proved(state, guess);
                 found = next.size() > found.size() ? next : found;
+            }
+        }
+        // Names come last: a wrong guess can make the metadata unreadable, and then gives no sample that would refute it.
+        for (var named : guessByPaths(absent).entrySet()) {
+            if (!found.containsValue(named.getValue()) && isKnownByName(state, named.getKey(), named.getValue())) {
+                found.putIfAbsent(named.getKey(), named.getValue());
             }
         }
         for (var disk : unlabelled) {
@@ -249,14 +258,16 @@ public final class LabelRebuild {
         if (far.isPresent()) {
             return far.get().data().uuid().equals(MemberFile.uuid(device.getUuid()));
         }
-        if (options.force) {
-            return hasPathOf(disk, device);
-        }
         var sample = proof.sampleData(device.getNr());
         if (sample.matching() + sample.differing() > 0) {
-            return sample.provesOwnership();
+            sampled.add(disk);
         }
-        return hasPathOf(disk, device) && (hasSerialOf(disk, device) || !DiskSearch.isUnstable(path(disk)))
-                && proof.hasMetadataOf(device, disk.device());
+        return sample.provesOwnership();
+    }
+
+    private boolean isKnownByName(ServerState state, Disk disk, VolumeDevice device) throws DeviceException {
+        boolean nameIsStable = hasSerialOf(disk, device) || !DiskSearch.isUnstable(path(disk));
+        return atRecordedEnd(disk, device).read().isEmpty() && (options.force
+                || (nameIsStable && !sampled.contains(disk) && DiskProof.hasMetadataOf(state, device, disk.device())));
     }
 }
