@@ -5,16 +5,24 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotTable;
 import dev.cairn.proto.CommitLog;
 import dev.cairn.proto.GetSpaceReport;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.RenewLease;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.SlotNode;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.NodeIdentity;
+import dev.cairn.quorum.journal.Journals;
+import dev.cairn.quorum.journal.MemoryLabels;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.quorum.server.ServerStatus.Phase;
+import dev.cairn.quorum.server.persistence.RecordedState;
+import dev.cairn.quorum.server.persistence.TermJournal;
+import dev.cairn.quorum.state.ServerState;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Path;
@@ -22,6 +30,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -87,6 +96,42 @@ class QuorumNodeTest {
             var after = mount.ask(mount.request().setGetSpaceReport(GetSpaceReport.getDefaultInstance()).build());
             assertThat(after.getSpaceReport()).isEqualTo(before);
         }
+    }
+
+    @Test
+    void a_server_that_keeps_failing_says_so_and_recovers_from_a_snapshot_of_several_parts() throws Exception {
+        var failuresLeft = new AtomicInteger();
+        var slotNodes = new AtomicInteger();
+        var journal = new TermJournal() {
+            @Override
+            public ServerState recover(ServerState recovered, int labelledFormat, boolean born) {
+                slotNodes.set(recovered.slotNodes().size());
+                return recovered;
+            }
+
+            @Override
+            public Append append(ServerState state, List<ServerEvent> events, boolean tick) {
+                if (tick && failuresLeft.getAndDecrement() > 0) throw new IllegalStateException("a tick has failed");
+                var all = new ArrayList<>(events);
+                if (tick && state.term() == 1 && state.slotNodes().size() < 3) {
+                    all.add(ServerEvent.newBuilder().setNr(state.eventNr() + 1).setSlotNodeChanged(
+                            SlotNode.newBuilder().setSlot(state.slotNodes().size()).setNodeId("n".repeat(2_500_000))).build());
+                    state.apply(all.getLast());
+                }
+                return new Append(all, true, () -> all, () -> {});
+            }
+        };
+        try (var node = new TestNode(directory, false, new MemoryLabels(SlotTable.of(Journals.slots(1))), 0, "", _ -> (_, _) -> journal)) {
+            assertThat(node.serving().restarts()).isEmpty();
+            await().atMost(Duration.ofSeconds(30))
+                    .untilAsserted(() -> assertThat(directory.resolve("file").toFile().list()).contains("snapshot.0_2"));
+            assertThat(latest(node).longestStep()).isPositive();
+            failuresLeft.set(3);
+            var status = await().atMost(Duration.ofSeconds(60)).until(node.node::status, one -> one.term() == 4);
+            assertThat(status.restarts()).contains("3 times", "a tick has failed");
+            assertThat(slotNodes).hasValue(3);
+        }
+        assertThat(RecordedState.read(directory, TestNode.FSID).slotNodes().size()).isEqualTo(3);
     }
 
     @Test
