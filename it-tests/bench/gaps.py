@@ -8,6 +8,7 @@ import argparse
 import json
 import os
 import re
+import signal
 import time
 import urllib.request
 from pathlib import Path
@@ -57,6 +58,7 @@ def main():
     parser.add_argument("--files", type=int, default=2000, help="fsynced files in each round")
     parser.add_argument("--no-failover", action="store_true")
     options = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)    # so that the nodes are stopped
     options.dir.mkdir()
     cluster = DegradedCluster(options.dir.resolve())
     disks = [cluster.work / f"disk{nr}" for nr in DISKS]
