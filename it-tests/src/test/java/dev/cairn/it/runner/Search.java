@@ -87,7 +87,10 @@ final class Search {
         try (var file = new PrintStream(arguments[0], StandardCharsets.UTF_8)) {
             var search = new Search(outcome -> file.println(outcome.line()));
             System.setProperty("cairn.test.search", "true");
+            // The command that repeats a failure shows what its history prints.
             System.setOut(new PrintStream(OutputStream.nullOutputStream(), false, StandardCharsets.UTF_8));
+            System.setErr(System.out);
+            Thread.setDefaultUncaughtExceptionHandler((_, error) -> error.printStackTrace(search.log));
             if (!methods.isEmpty()) {
                 search.findCanary();
                 search.playFor(Duration.parse(arguments[1]), methods);
