@@ -38,7 +38,7 @@
               <skip>false</skip>
               <includes>
                 <include>**/simulated/*</include><include>**/TestPorts*</include><include>**/SimulatedGate*</include>
-                <include>**/ImpatientWorkers*</include>
+                <include>**/ImpatientWorkers*</include><include>**/TestSeeds*</include>
               </includes>
               <excludes><exclude>**/simulated/*Test*</exclude></excludes>
             </configuration>
