@@ -330,6 +330,10 @@ public final class Disk implements AutoCloseable {
             throw new DeviceException("%s: has been emptied, or reverted to an image: its generation is %d, and was %d"
                     .formatted(file.name(), newest, stored));
         }
+        // The stamps would extend a truncated file to its former size, and it would pass for whole.
+        if (file.capacityBlocks() < file.blocks()) {
+            throw new DeviceException(file.name() + ": has shrunk while it was in use");
+        }
         // Writing mends a bad sector, and fails on a dead disk.
         if (found.stream().anyMatch(one -> one != next)) {
             storeGeneration(next);

@@ -56,6 +56,16 @@ class FarLabelTest {
     }
 
     @Test
+    void aTruncatedFileFailsItsProbeAndGetsNoStamp() throws IOException {
+        try (var disk = Disk.open(path, FSID)) {
+            disk.keepFarLabelAt(FAR_BYTE);
+            resize(0);
+            assertThatThrownBy(() -> disk.requireGeneration(5)).hasMessageContaining("has shrunk");
+        }
+        assertThat(path).isEmptyFile();
+    }
+
+    @Test
     void aReformattedDiskIsLeftAlone() throws IOException {
         zeroTheStart();
         TestFiles.put(path, 0, "XFSB".getBytes(StandardCharsets.US_ASCII));
