@@ -62,7 +62,8 @@ final class Ordeals {
     }
 
     private boolean isAtRest() {
-        return history.isRepaired() && oracle.map.devices().stream().noneMatch(device -> device.getVerifyAll() && history.verifies());
+        return history.isRepaired() && oracle.map.devices().stream()
+                .noneMatch(device -> (device.getVerifyAll() || device.getVerifyAgain()) && history.verifies());
     }
 
     private List<Block> survivors() {

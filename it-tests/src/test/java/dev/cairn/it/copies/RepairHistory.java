@@ -159,7 +159,7 @@ final class RepairHistory extends ClusterHistory {
 
     private boolean isAtRest() {
         return isRepaired(original) && map.chunksWithLeavingCopies().isEmpty()
-                && map.devices().stream().noneMatch(device -> device.getVerifyAll() || device.getRemoving())
+                && map.devices().stream().noneMatch(device -> device.getVerifyAll() || device.getVerifyAgain() || device.getRemoving())
                 && map.chunks(Role.DATA).stream().noneMatch(chunk -> chunk.hasOtherCodeThan(Spread.code(map.policy()).k()));
     }
 

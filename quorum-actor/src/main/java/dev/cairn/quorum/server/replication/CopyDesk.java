@@ -8,6 +8,7 @@ import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.replication.ReadErrors.Phase;
 import dev.cairn.quorum.server.replication.ReadErrors.Stuck;
@@ -490,9 +491,12 @@ final class CopyDesk {
         // The pass over one fragment reads all others too.
         var copies = inUse.findAny().map(blocks -> maps.map().chunkAt(space, blocks.start()))
                 .map(chunk -> job.copy.isFragment() ? List.of(job.copy) : chunk.copies()).orElse(List.of());
+        // An outdated device would wait for that verification after each job, so the request waits for the end of repair.
+        boolean defers = maps.map().device(job.copy.device()).getOutdated() != VolumeDevice.Outdated.CURRENT;
         for (var copy : copies) {
             var device = maps.map().device(copy.device());
-            var next = device.getVerifyVersion() != 0 ? device.toBuilder().setVerifyAgain(true) : ChunkMap.unverified(device, true);
+            var next = defers || device.getVerifyVersion() != 0 ? device.toBuilder().clearVerified().setVerifyAgain(true)
+                    : ChunkMap.unverified(device, true);
             if (!next.build().equals(device)) {
                 maps.change(draft, ChunkMapDelta.newBuilder().addDevices(next));
             }

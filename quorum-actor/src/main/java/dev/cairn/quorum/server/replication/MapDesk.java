@@ -176,9 +176,12 @@ public final class MapDesk {
         var missing = map().missing();
         boolean crowded = missing.values().stream().mapToLong(ExtentSet::extents).sum() > ALL_EXTENTS_MAX;
         int extentsMax = crowded ? Math.clamp(ALL_EXTENTS_MAX / missing.size(), 2, EXTENTS_MAX) : EXTENTS_MAX;
+        // Rounding stops a device's repair for a whole verification, so devices that are in do not pay for what absent ones miss.
+        boolean sparesPresent = crowded
+                && missing.keySet().stream().filter(map()::isIn).mapToLong(copy -> missing.get(copy).extents()).sum() <= EXTENTS_MAX;
         for (var entry : List.copyOf(missing.entrySet())) {
             var blocks = entry.getValue();
-            if (blocks.extents() > extentsMax && draft.hasRoom()) {
+            if (blocks.extents() > extentsMax && !(sparesPresent && map().isIn(entry.getKey())) && draft.hasRoom()) {
                 long first = blocks.within(0, blocks.end(), 1).getFirst().start();
                 var gaps = heldElsewhere(entry.getKey(), List.of(new Extent(first, blocks.end() - first)));
                 // The smaller half of the gaps is filled.

@@ -83,6 +83,7 @@ final class VerificationDesk {
         var map = maps.map();
         able.keySet().retainAll(state.mounts().keySet());
         map.devices().stream().map(VolumeDevice::getNr).toList().forEach(nr -> followPartners(draft, map.device(nr)));
+        requestDeferred(draft);
         awaiting = new HashSet<>();
         if (isPossible() && !map.chunksWithLeavingCopies().isEmpty()) {
             map.chunksWithLeavingCopies().stream().map(dropRule()::unverified).forEach(awaiting::addAll);
@@ -106,6 +107,15 @@ final class VerificationDesk {
         }
         if (change.getDevicesCount() > 0) {
             maps.change(draft, change);
+        }
+    }
+
+    /// Asks for the passes that jobs for an outdated device have put off.
+    private void requestDeferred(DecisionDraft draft) {
+        var deferred = maps.map().devices().stream().filter(device -> device.getVerifyAgain() && device.getVerifyVersion() == 0)
+                .map(device -> ChunkMap.unverified(device, true).build()).toList();
+        if (!deferred.isEmpty() && !copies.hasWork()) {
+            maps.change(draft, ChunkMapDelta.newBuilder().addAllDevices(deferred));
         }
     }
 

@@ -1,0 +1,81 @@
+package dev.cairn.quorum.server.replication;
+
+import static dev.cairn.quorum.server.replication.PlacedVolume.GIB;
+import static dev.cairn.quorum.server.replication.PlacedVolume.RID;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Code;
+import java.util.List;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/// A verification of large disks takes days, so repair must not wait for one again and again.
+class OutdatedDiskTest {
+    private static final int ABSENT = 4;
+    private static final int TARGET = 2;
+
+    private static PlacedVolume filled(String code, long diskBytes) {
+        var volume = new PlacedVolume(diskBytes);
+        "abbcc".chars().forEach(machine -> volume.add(Character.toString(machine), diskBytes));
+        volume.order(ManageCopies.newBuilder().setPolicy(Code.parse(code).applyTo(CopyPolicy.newBuilder())));
+        volume.settle();
+        volume.fill(0.85);
+        volume.verifies = false;
+        volume.setOut(ABSENT, true);
+        return volume;
+    }
+
+    private static void miss(PlacedVolume volume, Chunk chunk, int deviceNr, List<Extent> blocks) {
+        chunk.copies().stream().filter(copy -> copy.device() == deviceNr)
+                .forEach(copy -> volume.maps.change(volume.draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(copy, blocks))));
+    }
+
+    private static List<Extent> everyOtherBlock(Chunk chunk, int count) {
+        return LongStream.range(0, count).mapToObj(i -> new Extent(chunk.blocks().start() + 2 * i, 1)).toList();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"4+2", "3"})
+    void beside_an_absent_disk_it_is_filled_between_two_verifications(String code) {
+        var volume = filled(code, GIB);
+        volume.maps.markOutdated(volume.draft, TARGET);
+        List.copyOf(volume.map.chunks(Role.DATA)).forEach(chunk -> miss(volume, chunk, TARGET, List.of(chunk.blocks())));
+        volume.plan();
+        assertThat(volume.runJob()).isFalse();
+
+        List.copyOf(volume.map.devices()).forEach(volume::verified);
+        for (int tick = 0; tick < 100; tick++) {
+            volume.tick();
+            // No cross-check succeeds without the absent copy.
+            volume.copies.claim(RID, volume.nowNanos).ifPresent(job -> volume.copies.ended(volume.draft, RID, CopyJobEnded.newBuilder()
+                    .setId(job.getId()).addAllCopied(job.getTarget().getBlocksList()).addAllUnconfirmed(job.getTarget().getBlocksList())
+                    .build(), volume.nowNanos));
+        }
+        assertThat(volume.map.missing().keySet()).noneMatch(copy -> copy.device() == TARGET);
+        assertThat(volume.map.device(TARGET).getVerifyAll()).isTrue();
+        assertThat(volume.map.device(TARGET).getVerifyVersion()).isPositive();
+    }
+
+    @Test
+    void what_an_absent_disk_misses_holds_up_no_repair_of_another() {
+        var volume = filled("3", 500 * GIB);
+        var chunks = volume.map.chunks(Role.DATA).stream()
+                .filter(chunk -> chunk.isOn(ABSENT) && chunk.isOn(TARGET) && chunk.blocks().count() > 32_000).limit(150).toList();
+        chunks.forEach(chunk -> miss(volume, chunk, ABSENT, everyOtherBlock(chunk, 7_000)));
+        assertThat(volume.map.missing()).hasSizeGreaterThan(MapDesk.ALL_EXTENTS_MAX / 16_000);
+        // A sweep splits a missing set like this at the gaps between files.
+        miss(volume, chunks.getFirst(), TARGET, everyOtherBlock(chunks.getFirst(), 16_000));
+        volume.plan();
+        assertThat(volume.runJob()).isTrue();
+    }
+}
