@@ -1,5 +1,7 @@
 package dev.cairn.linux;
 
+import static java.lang.foreign.ValueLayout.ADDRESS;
+import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
 import java.lang.foreign.Arena;
@@ -11,6 +13,7 @@ import org.jspecify.annotations.NullMarked;
 public final class FuseControl {
     private static final MethodHandle SYSCALL =
             Binding.variadic("syscall", 1, JAVA_LONG, JAVA_LONG, JAVA_LONG, JAVA_LONG, JAVA_LONG, JAVA_LONG, JAVA_LONG);
+    private static final MethodHandle POLL = Binding.call("poll", JAVA_INT, ADDRESS, JAVA_LONG, JAVA_INT);
     private static final long FSOPEN = 430;
     private static final long FSCONFIG = 431;
     private static final long FSMOUNT = 432;
@@ -20,14 +23,27 @@ public final class FuseControl {
     private FuseControl() {}
 
     /// Opens the file that aborts a connection when it is written. Returns the descriptor, or minus errno.
-    public static int openAbortFile(String connection) {
+    ///
+    /// @param deviceFd the connection's descriptor of /dev/fuse
+    public static int openAbortFile(String connection, int deviceFd) {
         int fd = Libc.open("/sys/fs/fuse/connections/" + connection + "/abort", Libc.O_WRONLY | Libc.O_CLOEXEC);
         int mount = fd < 0 ? mountDetached() : -1;
         if (mount >= 0) {
             fd = Libc.open("/proc/self/fd/" + mount + "/" + connection + "/abort", Libc.O_WRONLY | Libc.O_CLOEXEC);
             Libc.close(mount);
         }
+        // The kernel gives the number of an ended connection to the next mount.
+        if (fd >= 0 && !isConnected(deviceFd)) {
+            Libc.close(fd);
+            return -Libc.ENOTCONN;
+        }
         return fd;
+    }
+
+    /// A struct pollfd that asks for no events is ready only with an error.
+    private static boolean isConnected(int deviceFd) {
+        return Binding.runRepeating("poll",
+                (errno, arena) -> (int) POLL.invokeExact(errno, arena.allocateFrom(JAVA_INT, deviceFd, 0), 1L, 0)) == 0;
     }
 
     /// Containers rarely mount fusectl. Root can have a mount that appears in no directory.

@@ -49,7 +49,7 @@ final class FuseMount {
         this.fd = fd;
         this.fusermount = fusermount;
         this.device = device;
-        abortFile = device.isEmpty() ? -Libc.ENOENT : FuseControl.openAbortFile(device.split(":")[1]);
+        abortFile = device.isEmpty() ? -Libc.ENOENT : FuseControl.openAbortFile(device.split(":")[1], fd);
         watchdog = new MountWatchdog(abortFile);
     }
 
@@ -196,7 +196,7 @@ final class FuseMount {
 
     synchronized void startWatchdog() {
         if (abortFile >= 0) watchdog.start();
-        else log.info("{}: cannot open the abort file in /sys/fs/fuse/connections ({}), so this node may hang if it is killed; mount fusectl there",
+        else if (abortFile != -Libc.ENOTCONN) log.info("{}: cannot open the abort file in /sys/fs/fuse/connections ({}), so this node may hang if it is killed; mount fusectl there",
                 point, Libc.reason(-abortFile));
     }
 

@@ -142,6 +142,15 @@ class FuseMountTest {
         }
     }
 
+    @Test
+    void a_successor_spares_the_mount_that_has_got_the_number_of_its_ended_connection() throws IOException {
+        var ended = FuseMount.asRoot(Files.createDirectory(directory.resolve("ended")), MountOptions.of("ended"));
+        ended.abort();
+        ended.closeAbortFile();
+        FuseSession.abandon(ended.saved().setDevice(session.connection().getDevice()).build());
+        assertThat(Files.writeString(at.resolve("file"), "alive")).hasContent("alive");
+    }
+
     private interface Change {
         void make() throws IOException;
     }
