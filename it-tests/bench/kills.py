@@ -76,6 +76,9 @@ def kill_once(victim, sign, tail):
     if args.worst:
         stop_in_notice(pid)
     assert all(reader.poll() is None for reader in readers), "a reader has failed before the kill"
+    # systemd's watchdog sends SIGABRT to all processes of the unit.
+    for child in " ".join(of_threads(pid, "children")).split():
+        os.kill(int(child), signal.SIGABRT)
     began = time.monotonic()
     os.kill(pid, sign)
     if args.worst and sign != signal.SIGKILL:

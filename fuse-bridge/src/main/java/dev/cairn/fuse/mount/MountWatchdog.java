@@ -19,9 +19,9 @@ final class MountWatchdog implements AutoCloseable {
     private static final Duration RESPAWN_INTERVAL = Duration.ofSeconds(5);
     private static final Duration ENDS_WITHIN = Duration.ofSeconds(2);
     /// Standard output is the abort file. The working directory stays with the process even if its pid is reused. A crash leaves no
-    /// zombie, because the core dump first waits for all threads.
+    /// zombie, because the core dump first waits for all threads. systemd sends a hanging node's SIGABRT to the whole unit.
     private static final String SCRIPT = """
-            trap '' HUP INT TERM
+            trap '' HUP INT QUIT ABRT TERM
             exec 2>/dev/null
             cd "$1" || exit
             while sleep 1 && [ -e status ]; do
