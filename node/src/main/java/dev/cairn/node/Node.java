@@ -226,6 +226,8 @@ final class Node implements ManagedNode, AutoCloseable {
             var obstacle = new Restart(config, volume, cluster, handover, heap).prepare(force);
             if (obstacle.isPresent()) return obstacle;
             try {
+                // This comes first, because the successor starts even if a later step fails.
+                mount.ifPresent(LocalMount::stopWatchdog);
                 // From now on the command waits for the successor.
                 state.withdraw();
                 cluster.announce();

@@ -202,9 +202,13 @@ public final class LocalMount {
         return new MountParking(registered.client());
     }
 
+    /// See [FuseSession#leaveToSuccessor].
+    public void stopWatchdog() {
+        session.leaveToSuccessor();
+    }
+
     /// Says farewell to the server, and leaves the kernel's side to a successor. The programs' changes are committed already.
     public void leaveMounted() {
-        session.leaveToSuccessor();
         ordered = true;
         sessionEnded();
         if (!Threads.await(ended, STOPPED_WITHIN)) LOG.warn("{}: the server has not heard the mount's farewell", mount.dir());
