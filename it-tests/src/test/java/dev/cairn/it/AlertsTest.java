@@ -2,12 +2,14 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.node.status.Condition.Severity;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Locale;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -49,6 +51,13 @@ class AlertsTest {
     @Test
     void the_examples_beside_the_rules_hold() {
         promtool(RULES.resolveSibling("cairn.rules.test.yml"));
+    }
+
+    @Test
+    void alerts_and_notifications_agree_on_what_concerns_the_whole_volume() throws IOException {
+        var ofVolume = Pattern.compile("instance_condition\\{name=~\"(.*?)\"").matcher(Files.readString(RULES)).results()
+                .findFirst().orElseThrow().group(1);
+        assertThat(Name.values()).extracting(Name::text).allMatch(name -> name.matches(ofVolume) == ClusterConditions.isShared(name));
     }
 
     /// What a scrape shows while the condition holds.

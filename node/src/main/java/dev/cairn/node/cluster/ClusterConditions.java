@@ -23,11 +23,14 @@ public final class ClusterConditions {
     /// Every node has these from the server, each with the figures of another moment.
     private static final Set<Name> ABOUT_COPIES =
             EnumSet.of(Name.DEVICE_OUT, Name.TOO_FEW_COPIES, Name.COPIES_UNREACHABLE, Name.REPAIR_STALLED, Name.BAD_BLOCKS,
-                    Name.CONVERSION_STALLED, Name.DATA_UNREADABLE);
+                    Name.CONVERSION_STALLED, Name.DATA_UNREADABLE, Name.RESERVE_MISSING);
     /// Every node has these from the server or the volume, and puts its own paths into the commands.
     private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.COPY_DAMAGED, Name.NO_AGENT,
             Name.TIER_POINT_OVERDUE,
             Name.TIER_BEHIND, Name.TIER_UNPROTECTED, Name.TIER_MISSING, Name.VERIFY_OVERDUE, Name.LOCKS_EXPIRING, Name.HISTORY_EXPIRY);
+    /// These concern the volume too, but only some nodes report them, such as the one that has the server.
+    private static final Set<Name> ABOUT_VOLUME = EnumSet.of(Name.DATA_LOW, Name.METADATA_LOW, Name.LIMIT_EXCEEDED, Name.SNAPSHOT_MISSED,
+            Name.SCRUB_OVERDUE, Name.JOURNAL_UNPROTECTED);
 
     private ClusterConditions() {}
 
@@ -37,9 +40,10 @@ public final class ClusterConditions {
                 .map(name -> new Condition(name, found.getWhat(), found.getAction()))).toList();
     }
 
-    /// Whether every node reports this condition alike, so that it says nothing about the reporting node.
+    /// Whether this condition concerns the whole volume, so that it says nothing about the reporting node.
     public static boolean isShared(String name) {
-        return Stream.of(ABOUT_SLOTS, ABOUT_COPIES, FROM_SERVER).flatMap(Set::stream).anyMatch(shared -> shared.text().equals(name));
+        return Stream.of(ABOUT_SLOTS, ABOUT_COPIES, FROM_SERVER, ABOUT_VOLUME).flatMap(Set::stream)
+                .anyMatch(shared -> shared.text().equals(name));
     }
 
     /// The critical conditions come first, and within a severity those of this node.

@@ -55,6 +55,14 @@ class LedgerTest {
     }
 
     @Test
+    void a_condition_of_the_volume_is_no_news_when_another_node_reports_it() {
+        for (var name : List.of("data-low", "scrub-overdue", "reserve-missing")) {
+            assertThat(during(200, with(name, ""))).contains("PROBLEM " + name);
+            assertThat(during(200, well().addConditions(ClusterCondition.newBuilder().setName(name).addNodes("b")))).isEmpty();
+        }
+    }
+
+    @Test
     void a_silent_node_or_server_resolves_nothing() {
         assertThat(during(200, with("disk-decaying", "sdb"))).hasSize(1);
         assertThat(during(200, well().setServerAnswers(false))).isEmpty();
