@@ -74,7 +74,7 @@ public final class DeviceLog {
         return pairs * (LogSector.PER_BLOCK * LogSector.PAYLOAD_BYTES - BlockPair.BYTES);
     }
 
-    BlockPair head() {
+    public BlockPair head() {
         return blocks.getFirst();
     }
 

@@ -108,7 +108,8 @@ final class JournalReplica {
     }
 
     private void write(long eventNr, ByteString record) throws DeviceException {
-        boolean fits = log != null && log.hasRoomFor(record.size());
+        // A generation whose head cannot be read gives its blocks to the next one, and must not write into that.
+        boolean fits = log != null && log.hasRoomFor(record.size()) && (next == null || !next.head().equals(log.head()));
         if (next != null && next.advance(fits ? SLICE_BYTES + 2L * LAST_PART * record.size() : Long.MAX_VALUE)) {
             if (!sinceImage.isEmpty()) {
                 next.append(eventNr, sinceImage);

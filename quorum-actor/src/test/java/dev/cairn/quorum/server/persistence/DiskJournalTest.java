@@ -24,6 +24,7 @@ import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.replication.PlacedVolume;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.io.Waiting;
+import java.lang.foreign.Arena;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -154,6 +155,24 @@ class DiskJournalTest {
             }
         }
         assertThat(allBytes).isBetween(4 * 3_500_000L, 4 * 3_700_000L);
+    }
+
+    @Test
+    void aGenerationWhoseHeadHasRottedGetsNoRecordsBesideItsSuccessor() throws DeviceException {
+        area = new JournalArea(1024, 128);
+        begin(1, 1, "aa");
+        history.commitInline(2_500_000);
+        history.endBatch(false);
+        var disk = disks.getFirst();
+        var head = area.scan(disk, FSID).newest().orElseThrow().blocks().getFirst();
+        assertThat(head.first()).as("the half that a writer tries first").isEqualTo(area.firstBlock());
+        for (long block : head.copies()) {
+            disk.write(block * MetadataBlock.BYTES, Arena.ofAuto().allocate(MetadataBlock.BYTES, MetadataBlock.BYTES));
+        }
+        nanos.addAndGet(Duration.ofDays(2).toNanos());
+        history.commitInline(100);
+        history.endBatch(false);
+        assertThat(StoredReplica.read(disk, area, FSID).map(replica -> replica.state().eventNr())).contains(history.state.eventNr());
     }
 
     private void cut(long instant, boolean hasEverything) throws DeviceException {
