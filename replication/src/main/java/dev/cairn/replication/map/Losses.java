@@ -32,9 +32,21 @@ public final class Losses {
                     count = Math.max(count, at + 1);
                 }
             }
-            fatal = Math.max(fatal, count - (k == 1 || count == 0 ? 0 : mostUndecodable(Arrays.copyOf(indexes, count), 0, 0, k)));
+            fatal = Math.max(fatal, count - (k == 1 || count == 0 ? 0 : mostUndecodable(Arrays.copyOf(indexes, count), k)));
         }
         return fatal;
+    }
+
+    private static int mostUndecodable(int[] domains, int k) {
+        int all = 0;
+        int fragments = 0;
+        for (int indexes : domains) {
+            all |= indexes;
+            fragments += Integer.bitCount(indexes);
+        }
+        // The usual chunk has another fragment on each drive, and needs no search.
+        return fragments == domains.length && Integer.bitCount(all) == fragments ? Math.min(fragments, k - 1)
+                : mostUndecodable(domains, 0, 0, k);
     }
 
     /// The most domains from `first` on that have fewer than k indexes together with `had`. Each domain is a bit set of its indexes.

@@ -1,11 +1,11 @@
 package dev.cairn.replication.planner;
 
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.block.Extent;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import org.jspecify.annotations.NullMarked;
@@ -25,6 +25,11 @@ final class ChunkHealth {
         SURPLUS,
         HEALTHY
     }
+
+    private record Ranked(Copy copy, boolean leaving, int twins, boolean out, long heldBlocks, long roomUnits) {}
+
+    private static final Comparator<Ranked> BEST_FIRST = Comparator.comparing(Ranked::leaving).thenComparingInt(Ranked::twins)
+            .thenComparing(Ranked::out).thenComparingLong(one -> -one.heldBlocks).thenComparingLong(one -> -one.roomUnits);
 
     /// Some chunk of data has another code than the policy's.
     final boolean converts;
@@ -88,7 +93,9 @@ final class ChunkHealth {
     }
 
     private long heldBlocks(Copy copy, Chunk chunk) {
-        return Extent.blocks(map.held(copy, chunk.blocks()));
+        var missing = map.missing(copy);
+        var blocks = chunk.blocks();
+        return blocks.count() - (missing == null ? 0 : missing.blocksWithin(blocks.start(), blocks.end()));
     }
 
     /// Whether the chunk has exactly the copies that the usable devices allow, so that no handler would change it.
@@ -102,12 +109,17 @@ final class ChunkHealth {
     /// The copies that a chunk keeps. So a device that returns keeps its copy if that misses less than the one which was to replace it.
     List<Copy> best(Chunk chunk, Room room) {
         var able = chunk.copies().stream().filter(copy -> mayStay(copy, chunk)).toList();
-        // A fragment without a twin comes first, or its machine might keep two others and that index would have to be rebuilt.
-        return layout(chunk).select(able.stream()
-                .sorted(Comparator.<Copy, Boolean>comparing(chunk.leaving()::contains)
-                        .thenComparingLong(copy -> able.stream().filter(copy::hasSameBytesAs).count())
-                        .thenComparing(copy -> !map.isIn(copy)).thenComparingLong(copy -> -heldBlocks(copy, chunk))
-                        .thenComparingLong(copy -> -room.domain(copy).projectedUnits()).thenComparingInt(copy -> spread.lot(copy, chunk)))
-                .toList());
+        var ranked = new ArrayList<Ranked>();
+        for (var copy : able) {
+            int twins = 0;
+            for (var other : able) {
+                twins += copy.hasSameBytesAs(other) ? 1 : 0;
+            }
+            // A fragment without a twin comes first, or its machine might keep two others and that index would have to be rebuilt.
+            ranked.add(new Ranked(copy, chunk.leaving().contains(copy), twins, !map.isIn(copy), heldBlocks(copy, chunk),
+                    room.domain(copy).projectedUnits()));
+        }
+        ranked.sort(BEST_FIRST.thenComparingInt(one -> spread.lot(one.copy, chunk)));
+        return layout(chunk).select(ranked.stream().map(Ranked::copy).toList());
     }
 }

@@ -47,9 +47,12 @@ public final class DropRule {
 
     /// Those of the candidates that the chunk can do without, once its other copies are complete.
     List<Copy> dispensable(Chunk chunk, List<Copy> candidates) {
+        if (candidates.isEmpty()) {
+            return List.of();
+        }
         var all = without(chunk.copies(), copy -> candidates.contains(copy) && isEvicted(copy));
         var successors = without(all, copy -> candidates.contains(copy) || isLost(copy));
-        if (candidates.isEmpty() || !Copy.areDecodable(successors)) {
+        if (!Copy.areDecodable(successors)) {
             return List.of();
         }
         int k = successors.getFirst().k();

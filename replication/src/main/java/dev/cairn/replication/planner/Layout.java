@@ -60,19 +60,21 @@ public record Layout(Spread spread, Code code, Width now, Width wanted, int requ
 
     /// Whether the device may take a copy of a chunk that has copies on the others.
     boolean admits(int deviceNr, List<Integer> others) {
+        var drive = spread.drive(deviceNr);
         for (int other : others) {
-            if (spread.drive(other).equals(spread.drive(deviceNr))) {
+            if (spread.drive(other).equals(drive)) {
                 return doubles;
             }
         }
-        return doubles || neighbours(deviceNr, others) < now.perMachine;
+        return doubles || others.size() < now.perMachine || neighbours(deviceNr, others) < now.perMachine;
     }
 
     /// How many of the others are in the device's machine.
     int neighbours(int deviceNr, List<Integer> others) {
+        var machine = spread.machine(deviceNr);
         int count = 0;
         for (int other : others) {
-            count += spread.machine(other).equals(spread.machine(deviceNr)) ? 1 : 0;
+            count += spread.machine(other).equals(machine) ? 1 : 0;
         }
         return count;
     }
@@ -81,9 +83,11 @@ public record Layout(Spread spread, Code code, Width now, Width wanted, int requ
     List<Copy> select(List<Copy> copies) {
         var kept = new ArrayList<Copy>();
         var devices = new ArrayList<Integer>();
+        int keptIndexes = 0;
         for (var copy : copies) {
             if (kept.size() < copies() && copy.k() == k() && copy.index() < code.width() && admits(copy.device(), devices)
-                    && !(copy.isFragment() && kept.stream().anyMatch(copy::hasSameBytesAs))) {
+                    && !(copy.isFragment() && (keptIndexes & (1 << copy.index())) != 0)) {
+                keptIndexes |= 1 << copy.index();
                 kept.add(copy);
                 devices.add(copy.device());
             }
@@ -104,7 +108,8 @@ public record Layout(Spread spread, Code code, Width now, Width wanted, int requ
     }
 
     private int[] lacking(List<Copy> copies, IntStream indexes) {
-        return indexes.filter(index -> copies.stream().noneMatch(copy -> copy.k() == k() && copy.index() == index)).toArray();
+        int had = copies.stream().mapToInt(copy -> copy.k() == k() ? 1 << copy.index() : 0).reduce(0, (one, other) -> one | other);
+        return indexes.filter(index -> (had & (1 << index)) == 0).toArray();
     }
 
     /// The longest copy of which all fit into the room, in the room's unit.

@@ -63,7 +63,11 @@ final class Rebalancing {
         var movable = movable(pieces, isRegular.and(chunk -> chunk.space() == Role.DATA));
         double fullness = (double) room.domains().stream().mapToLong(domain -> domain.usedUnits).sum()
                 / room.domains().stream().mapToLong(domain -> domain.sizeUnits).sum();
+        long unitsMin = movable.stream().mapToLong(piece -> Room.units(piece.chunk, piece.chunk.widestK())).min().orElse(0);
         for (var to : receivers) {
+            if (room.surplusUnits(layout, to, shareUnits) < unitsMin) {
+                continue;
+            }
             movable.stream().filter(piece -> !piece.free && to.usedUnits < fullness * to.sizeUnits)
                     .forEach(piece -> move(piece, to, Long.MAX_VALUE));
             movable.stream().filter(piece -> piece.free).forEach(piece -> move(piece, to, Long.MAX_VALUE));

@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -46,7 +47,12 @@ final class Room {
         }
 
         boolean fits(long units) {
-            return freeUnits >= units && devices.stream().anyMatch(device -> device.free.longestRun() >= units);
+            for (var device : devices) {
+                if (device.free.longestRun() >= units) {
+                    return freeUnits >= units;
+                }
+            }
+            return false;
         }
     }
 
@@ -162,12 +168,15 @@ final class Room {
                 .filter(one -> units.applyAsLong(one) > one.freeUnits || one.fits(unitsMin))
                 .sorted(Comparator.comparingLong(units).reversed()).toList());
         long share = layout.longestCopy(measure(units)) - chunkUnits;
+        var inPressingMachines = new HashSet<Domain>();
+        machines.values().stream().filter(machine -> inMachineOf(machine.getFirst(), units) >= layout.now().perMachine() * share)
+                .forEach(inPressingMachines::addAll);
         var chosen = new ArrayList<Domain>();
         var taken = new ArrayList<Integer>();
         while (chosen.size() < layout.copies() && !candidates.isEmpty()) {
             var next = candidates.getFirst();
             if (units.applyAsLong(next) < share) {
-                var pressing = candidates.stream().filter(one -> inMachineOf(one, units) >= layout.now().perMachine() * share).toList();
+                var pressing = candidates.stream().filter(inPressingMachines::contains).toList();
                 var fitting = (pressing.isEmpty() ? candidates : pressing).stream().filter(one -> one.fits(unitsMin)).toList();
                 if (fitting.isEmpty()) {
                     break;

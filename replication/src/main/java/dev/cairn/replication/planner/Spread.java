@@ -160,8 +160,12 @@ public final class Spread {
 
     /// Decides which of a machine's copies stays when a second machine joins. The first one would leave the other disks without data.
     int lot(Copy copy, Chunk chunk) {
-        return chunk.space() == Role.DATA && chunk.deviceNumbers().mapToObj(this::domain).distinct().count() == 1
-                ? new SplittableRandom(chunk.blocks().start() + copy.device()).nextInt() : 0;
+        for (var other : chunk.copies()) {
+            if (!domain(other.device()).equals(domain(copy.device()))) {
+                return 0;
+            }
+        }
+        return chunk.space() == Role.DATA ? new SplittableRandom(chunk.blocks().start() + copy.device()).nextInt() : 0;
     }
 
     /// For new chunks.

@@ -107,9 +107,13 @@ final class StepDraft {
     /// Drops the copies that an operator has given up by force. Other copies are declared to hold what only those had, so that readers
     /// get a checksum error instead of waiting for ever.
     void abandon(Piece piece) {
+        var abandoned = drops.abandoned(piece.chunk);
+        if (abandoned.isEmpty()) {
+            return;
+        }
         var blocks = piece.chunk.blocks();
-        var rest = piece.chunk.copies().stream().filter(Predicate.not(drops.abandoned(piece.chunk)::contains)).toList();
-        if (!Copy.areDecodable(rest) || rest.size() == piece.chunk.copies().size()) {
+        var rest = piece.chunk.copies().stream().filter(Predicate.not(abandoned::contains)).toList();
+        if (!Copy.areDecodable(rest)) {
             return;
         }
         var orphans = map.heldByAny(rest.stream().filter(copy -> !piece.added.contains(copy)).toList(), blocks).outside(blocks);
