@@ -25,6 +25,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 class FreeExtentsTest {
     private static final long DISK_BYTES = 16_000_000_000_000L;
     private static final long EXTENTS = Long.getLong("cairn.extents", 2_000_000);
+    /// Only a measurement needs medians.
+    private static final int REPEATS = System.getProperty("cairn.extents") == null ? 2 : 20;
     private static final HolderId MOUNT = HolderId.mount(RID);
 
     private final PlacedVolume volume = new PlacedVolume(DISK_BYTES);
@@ -76,28 +78,29 @@ class FreeExtentsTest {
             volume.add("a", DISK_BYTES);
         }
         volume.order(ManageCopies.newBuilder().setPolicy(Code.parse(form).applyTo(CopyPolicy.newBuilder())));
+        measure("a tick that lays out new disks", 10, volume::tick);
         volume.settle();
         age(reachedPercent);
         var pools = volume.state.pools();
         System.out.printf("%s, once %d %% full: %d free extents%n", form, reachedPercent, pools.dataFree().extents());
-        measure("1000 scattered extents are freed", 20, () -> freeScatteredBlocks(1000));
+        measure("1000 scattered extents are freed", REPEATS, () -> freeScatteredBlocks(1000));
         measure("a checkpoint", 5, () -> assertThat(volume.state.snapshot().getSerializedSize()).isLessThan((int) (8 * EXTENTS)));
         volume.followRound(0);
         measure("a tick that plans compaction", 100, volume::tick);
-        measure("a refill", 20, () -> assertThat(volume.draft.dataChoice.choose(RID, 0, 512)).isNotEmpty());
+        measure("a refill", REPEATS, () -> assertThat(volume.draft.dataChoice.choose(RID, 0, 512)).isNotEmpty());
         pools.createSnapshot();
-        freeScatteredBlocks(20_000);
-        measure("a snapshot of 20000 extents is deleted", 1, () -> pools.deleteSnapshot(0));
+        freeScatteredBlocks(1000 * REPEATS);
+        measure("a snapshot of %d extents is deleted".formatted(1000 * REPEATS), 1, () -> pools.deleteSnapshot(0));
 
         volume.setOut(5, true);
         volume.nowNanos += Spread.REBUILD_AFTER.toNanos();
         volume.tickBytesMax = 0;
         measure("a tick that plans the rebuild", 30, volume::tick);
-        measure("the count for status", 5, volume::report);
-        measure("a refill while degraded", 20, () -> volume.draft.dataChoice.choose(RID, 0, 512));
-        measure("a copy job is claimed and ended", 100, volume::runJob);
+        measure("the count for status", Math.min(5, REPEATS), volume::report);
+        measure("a refill while degraded", REPEATS, () -> volume.draft.dataChoice.choose(RID, 0, 512));
+        measure("a copy job is claimed and ended", 5 * REPEATS, volume::runJob);
         volume.draft.take();
-        measure("a tick during the rebuild", 20, volume::tick);
+        measure("a tick during the rebuild", REPEATS, volume::tick);
         int mapBytes = volume.map.toMessage().getSerializedSize();
         System.out.printf("largest entry %d bytes; map of %d chunks, %d bytes; %d bytes rebuilt%n", volume.tickBytesMax,
                 volume.map.chunkCount(), mapBytes, volume.copies.copiedBytes());
