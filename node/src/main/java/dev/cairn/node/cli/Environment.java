@@ -32,10 +32,21 @@ public record Environment(PrintStream out, PrintStream err, Map<String, String> 
                 throw new IllegalArgumentException(text + ": what stands before .. is no directory that you can reach; write the path without ..");
             }
         }
-        return path;
+        // A Path forgets the slash that makes the kernel follow a link.
+        return text.endsWith("/") && linkedDirectory(absolute(path)).isPresent() ? path.resolve(".") : path;
     }
 
-    /// Names the same file as the kernel would. Links stay, unless `..` follows them. A `..` that leads nowhere stays too.
+    /// Unlike lstat, readlink does not wait at a mount point whose node is silent.
+    private static Optional<Path> linkedDirectory(Path link) {
+        try {
+            Files.readSymbolicLink(link);
+            return Optional.of(link.resolve(".").toRealPath());
+        } catch (IOException _) {
+            return Optional.empty();
+        }
+    }
+
+    /// Names the same file as the kernel would. Links stay, unless `..` or a final `.` follows them. A `..` that leads nowhere stays too.
     public Path absolute(Path path) {
         var whole = cwd.resolve(path);
         var at = whole.getRoot();
@@ -46,7 +57,7 @@ public record Environment(PrintStream out, PrintStream err, Map<String, String> 
                 default -> at.resolve(name);
             };
         }
-        return at;
+        return whole.endsWith(".") && !cwd.startsWith(at) ? linkedDirectory(at).orElse(at) : at;
     }
 
     private Optional<Path> parent(Path dir) {

@@ -30,7 +30,8 @@ class TypedInputTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"link/../data, deep/data", "link/./../../data, data", "deep/../link, link", "./deep/sub/.., deep"})
+    @CsvSource({"link/../data, deep/data", "link/./../../data, data", "deep/../link, link", "./deep/sub/.., deep", "link/, deep/sub",
+        "link/., deep/sub", "deep/, deep"})
     void two_dots_lead_where_the_kernel_goes(String typed, String meant) throws IOException {
         var real = dir.toRealPath();
         Files.createSymbolicLink(real.resolve("link"), Files.createDirectories(real.resolve("deep/sub")));
