@@ -4,8 +4,11 @@ import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.VerifyPass;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.Batches;
+import dev.cairn.tier.Lookups;
 import dev.cairn.tier.PointFile;
+import dev.cairn.tier.StoredCopy;
 import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.Volume;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.Catalogue;
@@ -15,6 +18,7 @@ import dev.cairn.tier.store.StoreException.Kind;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Objects;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongConsumer;
 import org.h2.mvstore.MVMap;
 import org.h2.mvstore.MVStoreException;
@@ -108,6 +112,7 @@ final class CatalogueCheck {
         try {
             context.points().readChain(new PointFile(context.state()).read().getChain().getLastPart(),
                     lines -> pace.accept(lines.stream().mapToLong(CatalogueInode::getSerializedSize).sum()));
+            checkNewestPointsCopies();
         } catch (IOException e) {
             if (e instanceof StoreException trouble && (trouble.mayWorkLater() || trouble.kind() == Kind.COLD)) {
                 throw e;
@@ -115,6 +120,51 @@ final class CatalogueCheck {
             context.state().create(PointFile.DAMAGED);
             pass.setCatalogueDamagedObjects(pass.getCatalogueDamagedObjects() + 1);
             settings.found().accept("the restore points", Reason.of(e) + "; an agent makes a new point that does not need it");
+        }
+    }
+
+    /// A file that never rests has no other copy. Each point has a new line for it, and has pinned the objects of its new lines.
+    private void checkNewestPointsCopies() throws IOException {
+        var markers = context.points().markers();
+        if (markers.isEmpty() || markers.getLast().hasExpired(tree.horizonMillis())) {
+            return;
+        }
+        var newestSeq = new AtomicLong();
+        context.points().readChain(markers.getLast().key(), lines -> {
+            var lookups = new Lookups(context.store());
+            for (var line : lines) {
+                var copy = line.getCopy().isEmpty() ? null : TierCopy.of(line);
+                if (newestSeq.accumulateAndGet(line.getSeq(), Math::max) == line.getSeq() && copy != null && !isShared(line, copy)) {
+                    checkCopy(copy, lookups);
+                }
+            }
+        });
+    }
+
+    /// The copy of a live file has been verified already, and may have moved.
+    private boolean isShared(CatalogueInode line, TierCopy copy) throws IOException {
+        var file = volume.file(line.getIno());
+        var live = file == null ? null : context.tier().copy(file);
+        return live != null && live.version() == copy.version();
+    }
+
+    private void checkCopy(TierCopy copy, Lookups lookups) throws IOException {
+        var damage = lookups.find(copy);
+        boolean reads = damage == null && VerifyPlan.isInRotation(pass, copy);
+        pace.accept(reads ? copy.storedBytes() : 0);
+        try {
+            damage = reads ? StoredCopy.readBack(context.store(), copy) : damage;
+        } catch (StoreException e) {
+            if (e.kind() != Kind.COLD) {
+                throw e;
+            }
+            pass.setColdFiles(pass.getColdFiles() + 1);
+            if (settings.thaw()) {
+                StoredCopy.thaw(context.store(), copy);
+            }
+        }
+        if (damage != null) {
+            throw new IOException(damage.why());
         }
     }
 

@@ -93,8 +93,11 @@ final class VerifyPlan {
     }
 
     private static boolean isDueAnyway(Tier tier, VerifyPassOrBuilder pass, Item item) {
-        return tier.damage(item.file) != null || pass.getSuspectTurnsList().contains(turn(item))
-                || Math.floorMod(turn(item) - pass.getRotation(), 100) < pass.getReadPercent();
+        return tier.damage(item.file) != null || pass.getSuspectTurnsList().contains(turn(item)) || isInRotation(pass, item.copy);
+    }
+
+    static boolean isInRotation(VerifyPassOrBuilder pass, TierCopy copy) {
+        return Math.floorMod((long) copy.object().hashCode() - pass.getRotation(), 100) < pass.getReadPercent();
     }
 
     private static int turn(Item item) {

@@ -4,11 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
+import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.PointState;
 import dev.cairn.tier.PointFile;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.agent.Jobs;
 import dev.cairn.tier.agent.Schedule;
 import dev.cairn.tier.agent.Schedule.Job;
@@ -28,6 +30,8 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /// Single cases of restore points, which a [Year] meets too rarely or does not count.
 class PointMakerTest {
@@ -189,6 +193,22 @@ class PointMakerTest {
         passDays(4);
         requirePoints(3);
         assertThat(store.objects.keySet()).filteredOn(key -> key.contains("/parts/")).hasSize(4);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void a_bad_copy_that_only_the_newest_point_has_brings_a_new_point(boolean isMissing) throws IOException {
+        passDays(2);
+        var lines = new ArrayList<CatalogueInode>();
+        context.points().readChain(state().getChain().getLastPart(), lines::addAll);
+        long busy = volume.find("busy");
+        var object = TierCopy.of(lines.stream().filter(line -> line.getIno() == busy).findFirst().orElseThrow()).object();
+        store.objects.get(object)[0] ^= 1;
+        store.objects.keySet().removeIf(key -> isMissing && key.equals(object));
+        assertThatThrownBy(() -> requirePoints(2));
+        settings = "verify.every = 30 days, verify.read = \"100%\"";
+        run(Job.VERIFY, Job.VERIFY, Job.POINT);
+        moments.requireRestorable(List.of(moments.complete().getLast()));
     }
 
     @Test

@@ -89,7 +89,8 @@ final class TierVerifyCommand extends TierCommand.OfOneTier {
         if (pass.getReadPercent() % 100 != 0) {
             say("           the last file is read to its end, which adds up to %s", Bytes.human(pass.getLargestBytes()));
         }
-        say("           then read the catalogue, %s, and compare it with the volume", Bytes.human(pass.getCatalogueBytes()));
+        say("           then read the catalogue, %s, and compare it with the volume; last check the newest restore point's own copies",
+                Bytes.human(pass.getCatalogueBytes()));
         return pass;
     }
 
