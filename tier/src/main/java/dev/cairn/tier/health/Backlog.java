@@ -17,6 +17,7 @@ import dev.cairn.tier.KeepRules;
 import dev.cairn.tier.PointFile;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.store.ObjectKeys;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.LinkedHashMap;
@@ -127,7 +128,8 @@ public final class Backlog {
     private long dueInBatches(TierView view) throws IOException {
         long due = NONE;
         busy.clear();
-        for (var nr : view.list(Batches.DIR).stream().filter(name -> name.matches("[0-9]+")).toList()) {
+        var unfinished = view.list(Batches.DIR).stream().filter(name -> name.matches("[0-9]+")).toList();
+        for (var nr : unfinished) {
             var name = Batches.DIR + "/" + nr;
             long created = view.createdSeconds(name);
             for (var text : created == 0 ? List.<String>of() : view.lines(name)) {
@@ -135,7 +137,9 @@ public final class Backlog {
                 if (line.getBusyVersion() != 0) {
                     var file = view.file(line.getChange().getIno());
                     var copy = file == null ? null : tier.copy(file);
-                    if (copy == null || copy.version() < line.getBusyVersion()) {
+                    // A restore finds a copy only when the batch that stored it has written the catalogue.
+                    if (copy == null || copy.version() < line.getBusyVersion()
+                            || unfinished.contains(Long.toString(ObjectKeys.batch(copy.object())))) {
                         busy.putIfAbsent(line.getChange().getIno(), line);
                     }
                 } else if (line.hasChange() && !line.getReplaced()) {

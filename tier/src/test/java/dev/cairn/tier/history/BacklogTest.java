@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.tier.Batches;
+import dev.cairn.tier.PointFile;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
@@ -26,6 +27,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /// Single cases on the real change feed, which a [Year] meets too rarely or does not count.
@@ -111,6 +113,27 @@ class BacklogTest {
             volume.write("log");
             assertThat(findingsAfter(Duration.ZERO)).isEqualTo(minutes <= 120 ? List.of() : List.of(TierFinding.BEHIND));
         }
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"COPY", "POINT"})
+    void a_busy_file_is_unprotected_until_the_catalogue_has_its_copy(Schedule.Job uploader) throws IOException {
+        start("history.keep = 3 days", false);
+        volume.write("log");
+        volume.whileRead = _ -> volume.write("log");
+        copyAfter(60);
+        copyAfter(7200);
+        assertThat(findingsAfter(Batches.AGAIN_AFTER)).containsExactly(TierFinding.UNPROTECTED);
+        volume.whileRead = _ -> {};
+        store.refused = "catalogue/";
+        volume.state(TIER.name()).create(PointFile.REQUESTED);
+        run(uploader);
+        assertThat(TIER.hasCurrentCopy(volume.file(volume.find("log")))).isTrue();
+        assertThat(findingsAfter(Duration.ZERO)).containsExactly(TierFinding.UNPROTECTED);
+        store.refused = "nothing";
+        copyAfter(1);
+        assertThat(onlyRestoredFile().getCopy()).isNotEmpty();
+        assertThat(findingsAfter(Duration.ZERO)).isEmpty();
     }
 
     @Test

@@ -205,7 +205,7 @@ final class Year {
         var events = new ArrayList<Schedule.Event>();
         int rounds = 0;
         do {
-            assertThat(rounds++).as("rounds of %s without a rest", job).isLessThan(100);
+            assertThat(rounds++).as("rounds of %s without a rest, with %s", job, fault).isLessThan(100);
             agent.perform(new Schedule.Run(job, 0), events::add);
             // Without copy.after an agent follows a file that never rests for ever.
         } while (events.getLast().equals(new Schedule.Ended(job, Schedule.Outcome.MORE))
