@@ -137,6 +137,23 @@ class BacklogTest {
     }
 
     @Test
+    void retries_of_a_moved_directory_add_no_batches() throws IOException {
+        start("copy.except = [\"*.tmp\"]", false);
+        List.of("site", "new-site").forEach(volume::mkdir);
+        volume.write("site/index");
+        copyAfter(60);
+        store.refused = "packs/";
+        volume.write("new-site/index");
+        volume.rename("new-site", "site", Flags.RENAME_EXCHANGE);
+        for (int retry = 0; retry < 4; retry++) {
+            copyAfter(600);
+        }
+        assertThat(volume.state(TIER.name()).list(Batches.DIR)).hasSize(2);
+        store.refused = "nothing";
+        copyWithoutLosing(List.of("site/index"));
+    }
+
+    @Test
     void a_nightly_timer_raises_an_alarm_only_when_it_misses_a_run() throws IOException {
         for (int night = 0; night < 8; night++) {
             assertThat(night == 0 ? List.of() : findingsAfter(Duration.ofDays(1))).isEmpty();
