@@ -234,6 +234,11 @@ def accidents():
     undo(cairn('snapshot', 'restore', 'good', 'private/f'))
     sh('mkdir -m 755 private')
     assert 'admitted fewer users' in cairn('snapshot', 'restore', 'good', 'private/f', code=1)
+    sh('chmod 700 v1; install -m 644 /dev/null v1/conf/secret')
+    assert 'more users reach it' in cairn('snapshot', 'restore', 'good', 'v1', code=1)
+    same(os.stat('v1').st_mode, 0o40700)
+    sh('chmod 600 v1/conf/secret')
+    cairn('snapshot', 'restore', 'good', 'v1')
 
 
 def killed():

@@ -1,5 +1,6 @@
 package dev.cairn.maintenance.restore;
 
+import dev.cairn.filesystem.Credentials;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.calls.Program;
 import dev.cairn.linux.HeldFile;
@@ -67,6 +68,15 @@ final class FileAttributes {
     /// Whether [#apply] would change something. The access time does not count.
     boolean differ(HeldFile saved, HeldFile live) throws IOException {
         return !live.status().mtime().equals(saved.status().mtime()) || !of(live).equals(wanted(saved, live));
+    }
+
+    /// Whether [#apply] may let somebody into a directory who is kept out now. Any change of its ACL counts as that.
+    boolean wouldAdmitMore(HeldFile saved, HeldFile dir) throws IOException {
+        var now = of(dir);
+        var wanted = wanted(saved, dir);
+        boolean changesAcl = !Objects.equals(now.xattrs.get(ACL + "access"), wanted.xattrs.get(ACL + "access"));
+        return Credentials.admitsMore(wanted.mode, wanted.uid, wanted.gid, now.mode, now.uid, now.gid)
+                || (changesAcl && (wanted.mode & 011) != 0);
     }
 
     /// Leaves out the times.

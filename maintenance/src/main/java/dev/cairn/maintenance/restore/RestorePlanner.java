@@ -46,6 +46,8 @@ public final class RestorePlanner {
         /// The group that new files inherit, if any.
         final @Nullable Integer inheritedGid;
         boolean getsOlderFiles;
+        /// This directory or one above it, if its restored attributes let more users in here.
+        @Nullable Path opened;
 
         Level(HeldFile saved, Directory live, @Nullable Integer inheritedGid) {
             this.saved = saved;
@@ -67,7 +69,8 @@ public final class RestorePlanner {
     private final boolean moves;
     private final MovedFiles moved;
     private final Runnable examined;
-    /// KEEP steps for the names that the snapshot lacks. They are judged last, when all moves are known.
+    /// KEEP steps for the names that the snapshot lacks. They are judged last, when all moves are known. The detail is
+    /// [Level#opened].
     private final SortedStore newer;
     private long newerCount;
     private @Nullable Level topLevel;
@@ -216,6 +219,7 @@ public final class RestorePlanner {
             }
             dir = enter(parent, name, saved, live, live.status().ino(),
                     isOwn ? attributes.wanted(saved, live).inheritedGid() : FileAttributes.inheritedGid(live));
+            dir.opened = isChanged && attributes.wouldAdmitMore(saved, live) ? dir.live.path : isPrivate(saved) ? null : parent.opened;
         }
         long newerBefore = newerCount;
         fill(dir, only);
@@ -319,7 +323,8 @@ public final class RestorePlanner {
     }
 
     private void noteNewer(Level dir, Path name) {
-        var keep = step(Action.KEEP, dir.live, name).setBesideRestored(dir.getsOlderFiles);
+        var keep = step(Action.KEEP, dir.live, name).setBesideRestored(dir.getsOlderFiles)
+                .setDetail(dir.opened == null ? "" : FileNames.text(dir.opened));
         newer.put(Keys.inode(newerCount++), keep.build().toByteArray());
     }
 
@@ -334,10 +339,18 @@ public final class RestorePlanner {
             }
             try (var live = child(dir, name)) {
                 if (live != null && moved.pin(live)) {
-                    plan.add(Phase.NEWER, keep.toBuilder());
+                    if (!keep.getDetail().isEmpty() && !isPrivate(live)) {
+                        throw new Conflict("it is newer, and restoring " + keep.getDetail() + " could let more users reach it: "
+                                + "move it away, add --delete, or give that directory its earlier rights yourself");
+                    }
+                    plan.add(Phase.NEWER, keep.toBuilder().clearDetail());
                 }
             }
         });
+    }
+
+    private static boolean isPrivate(HeldFile file) {
+        return (file.status().mode() & 077) == 0;
     }
 
     private void clearAway(Directory dir, Path name) throws IOException {
