@@ -186,7 +186,7 @@ def undo(said, **how):
 
 
 def team():
-    sh("""chmod 755 . ..; install -d -m 775 -g 77 t; cd t; mkdir work; echo good | tee mine thesis salaries >work/draft
+    sh("""chmod 755 . ..; install -d v1/conf; install -d -m 775 -g 77 t; cd t; mkdir work; echo good | tee mine thesis salaries >work/draft
           setfattr -n user.x -v 1 work; chown -R 1234:77 mine work; chown 5:77 thesis; chown 1234:88 salaries; chmod 640 salaries""")
     cairn('snapshot', 'create', 'good', mount)
     sh('cd t; echo today | tee mine thesis salaries work/draft >work/results; chmod 644 work')
@@ -201,6 +201,20 @@ def team():
     undo(said, user=True, code=1)       # She cannot look into that snapshot's 'work'.
     same((open('t/mine').read(), open('t/salaries').read(), os.stat('t/work').st_mode), ('today\n', 'today\n', 0o40644))
     assert 'root' in cairn('snapshot', 'delete', 'good', mount, user=True, code=1)
+
+    first, second = sorted(glob.glob('before-*', root_dir='.snapshots'))
+    for nr in range(14):
+        cairn('snapshot', 'create', time.strftime(f'before-restore-%FT%H%M%S.{nr:03}-u1234', time.gmtime(time.time() + 1)), mount)
+    at_limit = set(os.listdir('.snapshots'))
+    assert '.013-u1234 has the present state' in cairn('snapshot', 'restore', 'good', 't/mine', user=True)
+    cairn('snapshot', 'restore', first, 't/mine', user=True)
+    same((at_limit - set(os.listdir('.snapshots')), open('t/mine').read()), ({second}, 'today\n'))
+
+    sh('chmod 700 v1; install -m 644 /dev/null v1/conf/secret')
+    assert 'more users reach it' in cairn('snapshot', 'restore', 'good', 'v1', code=1)
+    same(os.stat('v1').st_mode, 0o40700)
+    sh('chmod 600 v1/conf/secret')
+    cairn('snapshot', 'restore', 'good', 'v1')
 
 
 def accidents():
@@ -234,11 +248,6 @@ def accidents():
     undo(cairn('snapshot', 'restore', 'good', 'private/f'))
     sh('mkdir -m 755 private')
     assert 'admitted fewer users' in cairn('snapshot', 'restore', 'good', 'private/f', code=1)
-    sh('chmod 700 v1; install -m 644 /dev/null v1/conf/secret')
-    assert 'more users reach it' in cairn('snapshot', 'restore', 'good', 'v1', code=1)
-    same(os.stat('v1').st_mode, 0o40700)
-    sh('chmod 600 v1/conf/secret')
-    cairn('snapshot', 'restore', 'good', 'v1')
 
 
 def killed():

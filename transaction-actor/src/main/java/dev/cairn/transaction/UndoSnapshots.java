@@ -18,7 +18,7 @@ import org.jspecify.annotations.NullMarked;
 public final class UndoSnapshots {
     public static final Duration OF_USERS_KEPT = Duration.ofDays(7);
     private static final int OF_ONE_USER_MAX = 16;
-    private static final int OF_ALL_USERS_MAX = 64;
+    private static final int OF_ALL_USERS_MAX = 128;
     private static final DateTimeFormatter NAME =
             DateTimeFormatter.ofPattern("'before-restore-'yyyy-MM-dd'T'HHmmss.SSS", Locale.ROOT).withZone(ZoneOffset.UTC);
     private static final Pattern OF_USER = Pattern.compile("before-restore-[0-9T.-]{21}-u([0-9]+)");
@@ -26,7 +26,19 @@ public final class UndoSnapshots {
     private UndoSnapshots() {}
 
     public static String name(Instant now, int uid) {
-        return NAME.format(now) + (uid == 0 ? "" : "-u" + Integer.toUnsignedString(uid));
+        return uid == 0 ? NAME.format(now) : expiringName(now, uid);
+    }
+
+    public static String expiringName(Instant now, int uid) {
+        return NAME.format(now) + "-u" + Integer.toUnsignedString(uid);
+    }
+
+    /// The snapshots of this name's user, if one of them has to give way to it. Half of the room is for users who have hardly any.
+    public static List<SnapshotInfo> ownAtLimit(String name, List<SnapshotInfo> existing) {
+        var ofUsers = existing.stream().filter(other -> user(other.getName()).isPresent()).toList();
+        var own = ofUsers.stream().filter(other -> user(other.getName()).equals(user(name))).toList();
+        int limit = ofUsers.size() >= OF_ALL_USERS_MAX ? 1 : ofUsers.size() >= OF_ALL_USERS_MAX / 2 ? 2 : OF_ONE_USER_MAX;
+        return own.size() >= limit ? own : List.of();
     }
 
     private static Optional<String> user(String name) {

@@ -9,9 +9,11 @@ import dev.cairn.linux.MountTable;
 import dev.cairn.node.config.Advice;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.SnapshotList;
+import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.StatVolume;
@@ -105,6 +107,12 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
                 if (total.getCountsCount() > 0 && (found.isEmpty() || !Total.of(found.getLast()).equals(Total.of(total)))) found.add(total);
         });
         return found;
+    }
+
+    public final SnapshotsChanged changeSnapshots(Path mount, ChangeSnapshots.Builder change) {
+        var changed = ask(mount, request -> request.setChangeSnapshots(change)).getSnapshotsChanged();
+        if (!changed.getRefused().isEmpty()) throw new CommandFailure(changed.getRefused());
+        return changed;
     }
 
     public final SnapshotList snapshots(Path mount) {

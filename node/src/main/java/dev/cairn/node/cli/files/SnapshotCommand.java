@@ -10,7 +10,6 @@ import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
-import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.state.SnapshotPeriod;
 import dev.cairn.quorum.state.SnapshotTable;
@@ -48,12 +47,6 @@ final class SnapshotCommand extends Cairn.Subcommand {
                 .orElseThrow(() -> new CommandFailure("there is no snapshot " + name + ": 'cairn snapshot list DIR' shows them"));
     }
 
-    static SnapshotsChanged change(VolumeCommand command, Path mount, ChangeSnapshots.Builder change) {
-        var changed = command.ask(mount, request -> request.setChangeSnapshots(change)).getSnapshotsChanged();
-        if (!changed.getRefused().isEmpty()) throw new CommandFailure(changed.getRefused());
-        return changed;
-    }
-
     private static void printCaveat(VolumeCommand command, SnapshotInfo info) {
         if (!info.getCaveat().isEmpty()) command.print("%s may not be exactly one moment: %s", info.getName(), info.getCaveat());
     }
@@ -80,7 +73,7 @@ final class SnapshotCommand extends Cairn.Subcommand {
 
         @Override
         public void run() {
-            var changed = change(this, mount(), ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)
+            var changed = changeSnapshots(mount(), ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)
                     .setRetainedUntil(until == null ? 0 : RetainCommand.seconds(this, until))));
             var made = changed.getSnapshot();
             if (json) {
@@ -113,7 +106,7 @@ final class SnapshotCommand extends Cairn.Subcommand {
                 if (json) json(named.orElseThrow());
                 return;
             }
-            var deleted = change(this, mount(),
+            var deleted = changeSnapshots(mount(),
                     ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name).setForce(force)))
                     .getSnapshot();
             if (json) json(deleted);
@@ -180,7 +173,7 @@ final class SnapshotCommand extends Cairn.Subcommand {
                 if (!json) period.expired(all.getSnapshotsList(), wanted.build()).forEach(one -> announceDeletion(this, one));
             }
             if (!dryRun.stops(this) && !wanted.build().equals(before)) {
-                change(this, mount(), ChangeSnapshots.newBuilder().setSchedule(wanted));
+                changeSnapshots(mount(), ChangeSnapshots.newBuilder().setSchedule(wanted));
             }
             if (json) json(wanted);
             else print("%s", describe(wanted.build()));

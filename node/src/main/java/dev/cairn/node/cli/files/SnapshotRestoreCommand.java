@@ -10,10 +10,10 @@ import dev.cairn.maintenance.restore.RestorePlan;
 import dev.cairn.maintenance.restore.RestorePlanner;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
+import dev.cairn.node.cli.UndoSnapshot;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.cli.VolumePath;
 import dev.cairn.node.config.Advice;
-import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.DiffSnapshots;
 import dev.cairn.proto.DiffSnapshotsReply.What;
 import dev.cairn.proto.RestoreStep;
@@ -103,6 +103,9 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             var shortage = conflicts > 0 ? Optional.<String>empty() : fit(plan, path);
             if (shortage.isEmpty()) {
                 show(plan);
+                if (dryRun.wanted && !withoutSnapshot && changes() > result.getCreated()) {
+                    undoSnapshot(path).forecast(name);
+                }
                 if (!dryRun.stops(this) && changes() > 0) {
                     apply(plan, path);
                 }
@@ -205,24 +208,26 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         }
     }
 
+    private UndoSnapshot undoSnapshot(VolumePath path) {
+        return new UndoSnapshot(this, path, UndoSnapshots.name(Instant.now(), Libc.effectiveUid()));
+    }
+
     /// Returns the snapshot's number, or 0 if the restore can do without it.
     private int makeUndoSnapshot(VolumePath path, boolean onlyCreates) {
-        var undo = UndoSnapshots.name(Instant.now(), Libc.effectiveUid());
         SnapshotInfo made;
         try {
-            var create = ChangeSnapshots.Create.newBuilder().setName(undo);
-            made = SnapshotCommand.change(this, path.snapshots(), ChangeSnapshots.newBuilder().setCreate(create)).getSnapshot();
+            made = onlyCreates ? undoSnapshot(path).create() : undoSnapshot(path).obtain(name);
         } catch (CommandFailure e) {
             if (onlyCreates) {
                 progress().warn(advice().complete("the restore only adds files, and goes on without a snapshot (" + e.getMessage() + ")"));
                 return 0;
             }
-            throw new CommandFailure("nothing has been changed, because no snapshot can be made first (" + e.getMessage()
-                    + "); --no-snapshot goes on without one", e);
+            throw UndoSnapshot.refusal(e);
         }
+        var undo = made.getName();
         result.setUndoSnapshot(undo);
         say("snapshot", undo + " has the present state, "
-                + (Libc.effectiveUid() == 0 ? "until you delete it" : "for " + UndoSnapshots.OF_USERS_KEPT.toDays() + " days"));
+                + (Libc.effectiveUid() == 0 ? "until you delete it" : "for up to " + UndoSnapshots.OF_USERS_KEPT.toDays() + " days"));
         // The restore also makes the missing directories above the path.
         var top = path.root();
         for (var part : path.names()) {

@@ -171,16 +171,16 @@ class SnapshotHistoryTest {
     void the_undo_snapshots_of_users_are_limited_and_expire_after_a_week() {
         newVolume();
         var ofRoot = change(create(UndoSnapshots.name(Instant.EPOCH, 0), 0)).getSnapshot();
-        for (int uid = 1; uid <= 5; uid++) {
+        for (int uid = 1; uid <= 9; uid++) {
             for (int made = 0; made <= 16; made++) {
                 var name = UndoSnapshots.name(Instant.ofEpochSecond(made), uid);
-                assertThat(change(create(name, 0)).hasSnapshot()).as(name).isEqualTo(uid < 5 && made < 16);
+                assertThat(change(create(name, 0)).hasSnapshot()).as(name).isEqualTo(uid < 9 && made < 16);
                 assertThat(UndoSnapshots.permits(delete(name, false).build(), 1)).isEqualTo(uid == 1);
                 assertThat(UndoSnapshots.permits(create(name, Long.MAX_VALUE).build(), uid)).isFalse();
             }
         }
         var then = Instant.ofEpochSecond(ofRoot.getCreatedSeconds());
-        assertThat(tick(then.plus(Duration.ofDays(6)))).hasSize(65);
+        assertThat(tick(then.plus(Duration.ofDays(6)))).hasSize(129);
         assertThat(tick(then.plus(Duration.ofDays(8)))).containsExactly(ofRoot.getName());
     }
 

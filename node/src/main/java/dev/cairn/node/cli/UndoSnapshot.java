@@ -1,0 +1,97 @@
+package dev.cairn.node.cli;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.client.Snapshots;
+import dev.cairn.linux.FileNames;
+import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.DiffSnapshots;
+import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.transaction.UndoSnapshots;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.jspecify.annotations.NullMarked;
+
+/// Gets the snapshot that holds what one restore destroys. A loop of restores must not stop at the limit of [UndoSnapshots]. There the
+/// caller's newest snapshot serves again if the path has not changed since, and otherwise the oldest gives way.
+@NullMarked
+public record UndoSnapshot(VolumeCommand command, VolumePath path, String name) {
+    /// So the snapshot still has nearly all of its time.
+    private static final Duration REUSED_WITHIN = Duration.ofHours(1);
+
+    /// @param source the snapshot that the restore reads, or empty
+    public SnapshotInfo obtain(String source) {
+        var own = ownAtLimit();
+        if (canReuse(own)) {
+            return own.getLast();
+        }
+        oldest(own, source).ifPresent(oldest -> {
+            command.progress().warn("deleting " + oldest + ", the oldest snapshot of your earlier restores, to make room for a new one");
+            change(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(oldest)));
+        });
+        return create();
+    }
+
+    /// Tells a dry run what [#obtain] would delete.
+    public void forecast(String source) {
+        var own = ownAtLimit();
+        oldest(own, source).filter(_ -> !canReuse(own))
+                .ifPresent(oldest -> command.progress().warn("this would delete " + oldest + ", the oldest snapshot of your restores"));
+    }
+
+    public SnapshotInfo create() {
+        return change(ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)));
+    }
+
+    public static CommandFailure refusal(CommandFailure cause) {
+        return new CommandFailure("nothing has been changed, because no snapshot can be made first (" + cause.getMessage()
+                + "); --no-snapshot goes on without one", cause);
+    }
+
+    private SnapshotInfo change(ChangeSnapshots.Builder change) {
+        return command.changeSnapshots(askedDirectory(), change).getSnapshot();
+    }
+
+    /// Ordinary users have to ask at the directory of snapshots, which exists only once there is a snapshot.
+    private Path askedDirectory() {
+        return Files.exists(path.root().resolve(Snapshots.DIRECTORY)) ? path.snapshots() : path.root();
+    }
+
+    private List<SnapshotInfo> ownAtLimit() {
+        var all = new ArrayList<SnapshotInfo>();
+        command.eachPage(askedDirectory(), request -> request.setGetSnapshots(GetSnapshots.getDefaultInstance()),
+                page -> all.addAll(page.getSnapshots().getSnapshotsList()));
+        return UndoSnapshots.ownAtLimit(name, all);
+    }
+
+    private static Optional<String> oldest(List<SnapshotInfo> own, String source) {
+        return own.stream().map(SnapshotInfo::getName).filter(other -> !other.equals(source)).findFirst();
+    }
+
+    /// The volume compares each file with the snapshot again when it removes the file.
+    private boolean canReuse(List<SnapshotInfo> own) {
+        // Names sort by the clock of the commands. That of a compliance volume can be far behind.
+        if (own.isEmpty() || own.getLast().getName().compareTo(UndoSnapshots.name(Instant.now().minus(REUSED_WITHIN), 0)) < 0
+                || !Files.exists(path.below(path.snapshots().resolve(own.getLast().getName())), LinkOption.NOFOLLOW_LINKS)
+                // The diff leaves out the directories that the caller may not list.
+                || !path.nearestReadableDirectory().startsWith(path.live().resolve("..").normalize())) {
+            return false;
+        }
+        var question = DiffSnapshots.newBuilder().setFromNr(own.getLast().getNr());
+        path.names().forEach(part -> question.addPath(ByteString.copyFrom(FileNames.bytes(part))));
+        do {
+            var page = command.ask(path.snapshots(), request -> request.setDiffSnapshots(question)).getDiffSnapshots();
+            if (page.getRowsCount() > 0) {
+                return false;
+            }
+            question.setFirstIno(page.getNextIno());
+        } while (question.getFirstIno() != 0);
+        return true;
+    }
+}
