@@ -83,7 +83,7 @@ class TierYesterdayTest {
             cairn(RecoveryPage.text("cairn tier versions TIER FILE --restore TIME", "cold", "d/f", first)).orFail();
             assertThat(cairn("tier versions cold d/f --to d/f --restore " + first).err()).contains("exists");
             assertThat(sh("cat d/f d/f.*; stat -c %a d/f.*")).isEqualTo("three\none\n640\n");
-            cairn("tier versions cold d/f --replace --restore " + second).orFail();
+            cairn("tier versions cold d/f --replace --no-snapshot --restore " + second).orFail();
             cairn("tier versions cold g --restore " + second).orFail();
             cairn("tier extract ../store --to ../now --at " + copy()).orFail();
             assertThat(sh("cat d/f g ../now/d/f; cp -a ../store ../kept")).isEqualTo("two\nother\ntwo\n");
@@ -231,7 +231,13 @@ class TierYesterdayTest {
                 assertThat(sh("cat ../got")).as(path).isEqualTo(sh("cat " + path));
             }
             assertThat(cairn("tier versions cold link").orFail().out()).contains("deleted");
-            cairn("tier versions cold prev/f --replace --restore " + first).orFail();
+            var replace = "tier versions cold prev/f --replace --restore " + first;
+            try (var writer = Files.newBufferedWriter(dir.resolve("b1/prev/f"))) {
+                assertThat(cairn(replace).err()).contains("open for writing");
+                writer.write("uncopied");
+            }
+            assertThat(cairn(replace).orFail().out()).contains("to undo");
+            assertThat(sh("ls -A prev; cat .snapshots/*/prev/f")).isEqualTo("f\nuncopied");
             assertThat(sh("cat prev/f")).as("from before the rename").isEqualTo("cur/f\n");
         }
     }

@@ -298,7 +298,7 @@ public final class RestoreExecutor {
         }
     }
 
-    private static void require(int answer) throws IOException {
+    static void require(int answer) throws IOException {
         if (answer < 0) {
             throw switch (Errno.of(-answer)) {
                 case ECANCELED, EEXIST, ENOENT, EISDIR, ENOTDIR -> new IOException(CHANGED);

@@ -3,13 +3,20 @@ package dev.cairn.node.cli.archive;
 import static dev.cairn.node.cli.archive.TierVersions.describe;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.Formats;
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
+import dev.cairn.maintenance.restore.GuardedReplacement;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
+import dev.cairn.node.cli.UndoSnapshot;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.cli.VolumePath;
 import dev.cairn.node.cli.archive.TierVersions.Version;
+import dev.cairn.node.config.Advice;
 import dev.cairn.proto.FileVersions;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Reason;
 import dev.cairn.text.Times;
@@ -20,6 +27,7 @@ import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.Stores;
+import dev.cairn.transaction.UndoSnapshots;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -29,6 +37,7 @@ import java.time.Instant;
 import java.time.ZoneId;
 import java.time.ZonedDateTime;
 import java.util.List;
+import java.util.Optional;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -54,6 +63,9 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
 
     @Option(names = "--replace", description = "Replace the file that is at FILE or TARGET.")
     boolean replace;
+
+    @Option(names = "--no-snapshot", description = "Make no snapshot before a file of the volume is replaced.")
+    boolean withoutSnapshot;
 
     @Option(names = "--scratch", paramLabel = "DIR",
             description = "A directory for the catalogue while this runs. Default: CAIRN_SCRATCH, or /var/tmp.")
@@ -97,8 +109,13 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
                 print("plan       %s %s with the version of %s", Files.exists(target, LinkOption.NOFOLLOW_LINKS) ? "replace" : "make",
                         FileNames.text(target), describe(version).getStored());
             }
+            var guarded = replace && Files.exists(target, LinkOption.NOFOLLOW_LINKS) && isOnVolume(tier, target.getParent())
+                    ? GuardedReplacement.plan(target) : null;
+            if (dryRun.wanted && guarded != null) {
+                undoSnapshot(target).ifPresent(undo -> undo.forecast(""));
+            }
             if (!dryRun.stops(this)) {
-                bringBack(tier, store, version, target);
+                bringBack(tier, store, version, target, guarded);
             } else if (json) {
                 list(List.of(version));
             }
@@ -139,7 +156,7 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
     /// A file for another disk is made on that disk, because the volume may be full.
     private static Workshop workshopFor(TierDirectory tier, Path target) throws IOException {
         var dir = target.getParent().toRealPath();
-        if (Files.getAttribute(dir, "unix:dev").equals(Files.getAttribute(tier.path(), "unix:dev"))) {
+        if (isOnVolume(tier, dir)) {
             Workshop.removeAbandoned(tier.path());
             return Workshop.in(tier.path());
         }
@@ -153,13 +170,41 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
         return workshop;
     }
 
-    private void bringBack(TierDirectory tier, ObjectStore store, Version version, Path target) throws IOException {
+    private static boolean isOnVolume(TierDirectory tier, Path dir) throws IOException {
+        return Files.getAttribute(dir, "unix:dev").equals(Files.getAttribute(tier.path(), "unix:dev"));
+    }
+
+    /// It expires also for root, because older scripts do not know that they would have to delete it.
+    private Optional<UndoSnapshot> undoSnapshot(Path target) throws IOException {
+        var undo = UndoSnapshots.expiringName(Instant.now(), Libc.effectiveUid());
+        return withoutSnapshot || statVolume(target.getParent()).getFormat() < Formats.V3 ? Optional.empty()
+                : Optional.of(new UndoSnapshot(this, VolumePath.of(target), undo));
+    }
+
+    private void replace(GuardedReplacement guarded, Path made) throws IOException {
+        Optional<SnapshotInfo> undo;
+        try {
+            undo = undoSnapshot(guarded.target()).map(one -> one.obtain(""));
+        } catch (CommandFailure e) {
+            throw UndoSnapshot.refusal(e);
+        }
+        guarded.replaceWith(made, undo.map(SnapshotInfo::getNr).orElse(0));
+        if (undo.isPresent() && !json) {
+            print("%-10s %s", "to undo", "'cairn snapshot restore %s %s'".formatted(undo.get().getName(), Advice.quote(guarded.target())));
+        }
+    }
+
+    /// @param guarded null unless a file of the volume is replaced
+    private void bringBack(TierDirectory tier, ObjectStore store, Version version, Path target, GuardedReplacement guarded)
+            throws IOException {
         try (var workshop = workshopFor(tier, target); var tree = new CatalogueTree(environment().absolute(scratch))) {
             var made = workshop.dir().resolve("file");
             progress().now("fetching " + Bytes.human(describe(version).getSize()));
             new Extraction(store, tree, workshop.dir(), this).extract(made.getFileName(), version.line());
             progress().now("");
-            if (replace) {
+            if (guarded != null) {
+                replace(guarded, made);
+            } else if (replace && !isOnVolume(tier, target.getParent())) {
                 Files.move(made, target, StandardCopyOption.ATOMIC_MOVE);
             } else {
                 TreeCalls.moveToNewName(made, target);
