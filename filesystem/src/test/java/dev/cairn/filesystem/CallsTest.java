@@ -454,11 +454,11 @@ class CallsTest {
     void only_what_adds_items_can_be_refused_for_space() {
         for (var kind : OperationKind.values()) {
             boolean allocates = switch (kind) {
-                case REWRITE, CREATE, TMPFILE, MKNOD, MKDIR, SYMLINK, LINK, RENAME_WHITEOUT, SETXATTR, FALLOCATE, STAGE, MOVE_BLOCKS, RESTORE, UNDELETE -> true;
+                case CREATE, TMPFILE, MKNOD, MKDIR, SYMLINK, LINK, RENAME_WHITEOUT, SETXATTR, FALLOCATE, STAGE, MOVE_BLOCKS, RESTORE, UNDELETE -> true;
                 default -> false;
             };
             assertEquals(allocates, kind.hold() == Hold.ALLOCATE, kind.name());
-            assertEquals(kind == OperationKind.PLAN_WRITE, kind.hold() == Hold.MAY_ALLOCATE, kind.name());
+            assertEquals(kind == OperationKind.PLAN_WRITE || kind == OperationKind.REWRITE, kind.hold() == Hold.MAY_ALLOCATE, kind.name());
         }
         assertEquals(OperationKind.PUNCH, OperationKind.ofFallocate(3));
     }

@@ -24,6 +24,7 @@ import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.function.LongConsumer;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /// The operations of a scrub. None of them changes a file's contents, version or times.
@@ -92,6 +93,16 @@ public final class Scrubbing {
         tx.lockToRead(ino);
         if (!shares(tx, ino, part.first() * BLOCK + 1, part)) throw ESTALE.failure();
         planNext(tx, ino, part.first() * BLOCK, (int) (part.count() * BLOCK), plan);
+    }
+
+    /// Gives the file's extents from this block on, and then null.
+    public static Supplier<Mapping> extentsFrom(ReadTx tx, Inode inode, long firstBlock) {
+        return new Extents.Walk(tx, inode, firstBlock)::next;
+    }
+
+    /// The end of a file's range holds scratch blocks, which stay because a write is about to return to them.
+    public static boolean isMovable(Mapping extent) {
+        return extent.online() || (extent.unwritten() && extent.end() < Extents.BLOCKS_MAX / 2);
     }
 
     /// The next online extent between `offset` and the file's end, or null.

@@ -5,7 +5,6 @@ import dev.cairn.allocator.Stripes;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
-import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.Mapping;
@@ -131,16 +130,15 @@ final class Compactor {
         if (inode.ino != nextIno) {
             goTo(inode.ino);
         }
-        var extents = new Extents.Walk(items, inode, nextBlock);
+        var extents = Scrubbing.extentsFrom(items, inode, nextBlock);
         for (int count = 0; count < extentsMax; count++) {
-            var extent = extents.next();
+            var extent = extents.get();
             if (extent == null) {
                 goTo(inode.ino + 1);
                 return count;
             }
             nextBlock = extent.end();
-            // The end of a file's range holds scratch blocks, to which a write is about to return.
-            if (extent.online() || (extent.unwritten() && extent.end() < Extents.BLOCKS_MAX / 2)) {
+            if (Scrubbing.isMovable(extent)) {
                 for (var blocks : ranges.within(extent.place(), extent.blocks().end(), Integer.MAX_VALUE)) {
                     long first = extent.first() + blocks.start() - extent.place();
                     moves.add(new Move(inode.ino, extent.slice(first, first + blocks.count())));
@@ -185,7 +183,7 @@ final class Compactor {
             return part.count();
         }
         movedBytes.accept(write.bytes());
-        return Extents.blocks(write.bytes());
+        return Math.ceilDiv(write.bytes(), Sizes.BLOCK_BYTES);
     }
 
     /// A move never costs a block protection.
