@@ -7,7 +7,9 @@ import dev.cairn.node.config.HeapSize;
 import dev.cairn.text.Times;
 import dev.cairn.tier.Policy;
 import java.time.Duration;
+import java.time.Period;
 import java.time.ZonedDateTime;
+import java.time.temporal.TemporalAmount;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -21,8 +23,10 @@ class UnitsTest {
     @CsvSource({"10 minutes, PT10M", "1 day, P1D", "1h30m, PT90M", "1 year 6 months, P552D", "1.5 Weeks, PT252H", "0.125 d, PT3H"})
     void a_duration_means_the_same_everywhere(String text, Duration meant) {
         assertThat(Policy.parse(URL + "deleted.keep = " + text).keepDeleted()).isEqualTo(meant);
-        assertThat(Times.past(text + " ago", NOW)).isEqualTo(NOW.toInstant().minus(meant));
-        assertThat(Times.parse("in " + text, NOW, "")).isEqualTo(NOW.toInstant().plus(meant));
+        // Points in time count months and years by the calendar.
+        TemporalAmount step = text.contains("months") ? Period.of(1, 6, 0) : meant;
+        assertThat(Times.past(text + " ago", NOW)).isEqualTo(NOW.minus(step).toInstant());
+        assertThat(Times.parse("in " + text, NOW, "")).isEqualTo(NOW.plus(step).toInstant());
         var down = Commands.all().parseArgs("down", "--timeout", text).subcommand();
         assertThat(down.<Integer>matchedOptionValue("--timeout", 0)).isEqualTo(meant.toSeconds());
     }
