@@ -388,7 +388,8 @@ class RemoteDeviceTest {
     @Test
     void without_a_link_a_call_waits_so_long_and_says_for_what() throws Exception {
         var device = open(MOUNT, Duration.ofSeconds(1));
-        device.write(0, filled(1, 1));
+        // On a busy machine the handshake takes longer than this device waits.
+        await().atMost(Duration.ofSeconds(30)).ignoreExceptionsInstanceOf(DeviceException.class).untilAsserted(() -> device.write(0, filled(1, 1)));
         server.close();
         proxy.close();
         assertThatThrownBy(() -> device.write(0, filled(1, 1))).isInstanceOf(DeviceException.class)
