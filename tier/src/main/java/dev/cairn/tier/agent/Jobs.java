@@ -195,9 +195,8 @@ public final class Jobs implements Core.Worker<Event, Effect> {
     }
 
     private boolean makePoint(Consumer<Event> events) throws IOException {
-        points.runIfDue(policy.get(), once);
         // A point leaves batches, and a single run has no other copier by now.
-        boolean more = once && !context.batches().due().isEmpty();
+        boolean more = points.runIfDue(policy.get(), once) && once && !context.batches().due().isEmpty();
         while (more) {
             more = copy(false, events);
         }

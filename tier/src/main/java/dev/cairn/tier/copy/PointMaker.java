@@ -55,20 +55,24 @@ public final class PointMaker {
     }
 
     /// An attempt that fails leaves its reason in the [PointFile], where `cairn tier status` finds it.
-    public void runIfDue(Policy policy, boolean once) throws IOException {
+    ///
+    /// @return whether there was an attempt
+    public boolean runIfDue(Policy policy, boolean once) throws IOException {
         if (!file.read().getUnderWay() && !isDue(policy, once)) {
-            return;
+            return false;
         }
         try (var lock = file.lock(once)) {
             if (lock == null) {
-                return;
+                return false;
             }
             context.volume().deleteTemporarySnapshots(other -> other.getName().equals(snapshotName));
             var state = file.read().toBuilder();
-            if (isDue(policy, once)) {
+            boolean due = isDue(policy, once);
+            if (due) {
                 attempt(state, policy.copy());
             }
             file.write(state.clearUnderWay().build());
+            return due;
         }
     }
 
