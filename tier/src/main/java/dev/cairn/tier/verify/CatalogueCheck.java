@@ -13,9 +13,11 @@ import dev.cairn.tier.Volume;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.RestorePoints;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.StoreException.Kind;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.util.ArrayList;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicLong;
@@ -109,10 +111,13 @@ final class CatalogueCheck {
 
     /// Every later restore point would build on a bad part.
     private void checkPoints() throws IOException {
+        var points = context.points();
+        var lastPart = new PointFile(context.state()).read().getChain().getLastPart();
         try {
-            context.points().readChain(new PointFile(context.state()).read().getChain().getLastPart(),
-                    lines -> pace.accept(lines.stream().mapToLong(CatalogueInode::getSerializedSize).sum()));
-            checkNewestPointsCopies();
+            points.readChain(lastPart, lines -> pace.accept(lines.stream().mapToLong(CatalogueInode::getSerializedSize).sum()));
+            checkNewestPointsCopies(points);
+        } catch (UncheckedIOException volumeFailure) {
+            throw volumeFailure.getCause();
         } catch (IOException e) {
             if (e instanceof StoreException trouble && (trouble.mayWorkLater() || trouble.kind() == Kind.COLD)) {
                 throw e;
@@ -124,13 +129,13 @@ final class CatalogueCheck {
     }
 
     /// A file that never rests has no other copy. Each point has a new line for it, and has pinned the objects of its new lines.
-    private void checkNewestPointsCopies() throws IOException {
-        var markers = context.points().markers();
+    private void checkNewestPointsCopies(RestorePoints points) throws IOException {
+        var markers = points.markers();
         if (markers.isEmpty() || markers.getLast().hasExpired(tree.horizonMillis())) {
             return;
         }
         var newestSeq = new AtomicLong();
-        context.points().readChain(markers.getLast().key(), lines -> {
+        points.readChain(markers.getLast().key(), lines -> {
             var lookups = new Lookups(context.store());
             for (var line : lines) {
                 var copy = line.getCopy().isEmpty() ? null : TierCopy.of(line);
@@ -142,10 +147,15 @@ final class CatalogueCheck {
     }
 
     /// The copy of a live file has been verified already, and may have moved.
-    private boolean isShared(CatalogueInode line, TierCopy copy) throws IOException {
-        var file = volume.file(line.getIno());
-        var live = file == null ? null : context.tier().copy(file);
-        return live != null && live.version() == copy.version();
+    private boolean isShared(CatalogueInode line, TierCopy copy) {
+        try {
+            var file = volume.file(line.getIno());
+            var live = file == null ? null : context.tier().copy(file);
+            return live != null && live.version() == copy.version();
+        } catch (IOException e) {
+            // A failure of the volume must not count as damage in the store.
+            throw new UncheckedIOException(e);
+        }
     }
 
     private void checkCopy(TierCopy copy, Lookups lookups) throws IOException {
