@@ -46,6 +46,8 @@ public final class Batches {
     public static final String PLACE = "place";
     public static final String DIR = "batches";
     private static final String HELD = "held";
+    /// So many short batches that wait for a retry are merged.
+    private static final int MERGE_BATCHES_MIN = 8;
 
     /// There was nothing to cut behind `seen`, and that holds while nothing newer than this manifest is committed.
     private record Quiet(long manifest, SharedOut seen) {}
@@ -219,12 +221,68 @@ public final class Batches {
             objectsLater.forEach(object -> left.add(BatchLine.newBuilder().setLoose(object).build()));
             add(left.stream().map(line -> line.toBuilder().mergeFrom(later).build()).toList());
             state.delete(name(nr));
+            if (!left.isEmpty()) mergeDeferred();
         }
 
         @Override
         public void close() {
             lock.close();
         }
+    }
+
+    /// While uploads fail, every cut leaves a batch to retry. Without merging, the requests grow with the square of that time.
+    /// The merged batch exists before the others go, so a kill only repeats work.
+    private void mergeDeferred() throws IOException {
+        var numbers = numbers(state);
+        if (numbers.size() < MERGE_BATCHES_MIN) return;
+        var waiting = numbers.stream().filter(nr -> !mergeableLines(nr).isEmpty()).limit(MERGE_BATCHES_MIN).toList();
+        if (waiting.size() < MERGE_BATCHES_MIN) return;
+        var locks = new ArrayList<TierState.Lock>();
+        try {
+            var sources = new ArrayList<Long>();
+            var lines = new ArrayList<BatchLine>();
+            for (long nr : waiting) {
+                var lock = state.lock(name(nr), false);
+                if (lock == null) continue;
+                locks.add(lock);
+                if (lines.addAll(mergeableLines(nr))) sources.add(nr);
+                if (lines.size() > ROWS / 2) break;
+            }
+            if (sources.size() < 2) return;
+            add(merged(lines));
+            for (long nr : sources) state.delete(name(nr));
+        } catch (NoSuchFileException e) {
+            LOG.debug("another agent has merged or finished a deferred batch first", e);
+        } finally {
+            locks.forEach(TierState.Lock::close);
+        }
+    }
+
+    /// None if the batch is long, due or begun: the lines that an agent appends have no `not_before`. A batch with a busy file stays
+    /// apart too, because a large file that is handed on to another batch forgets since when it is busy.
+    private List<BatchLine> mergeableLines(long nr) {
+        try {
+            var text = state.lines(name(nr));
+            if (text.size() > ROWS / 2) return List.of();
+            var lines = new ArrayList<BatchLine>();
+            for (var json : text) {
+                var line = Json.read(json, BatchLine.newBuilder()).build();
+                if (line.getNotBefore() == 0 || line.getBusyVersion() != 0 || isDue(nr, List.of(line))) return List.of();
+                lines.add(line);
+            }
+            return lines;
+        } catch (IOException endedOrReportedByNext) {
+            return List.of();
+        }
+    }
+
+    /// The earliest times count, so that merging neither delays a retry nor hides how long a file has been due.
+    private static List<BatchLine> merged(List<BatchLine> lines) {
+        long notBefore = lines.stream().mapToLong(BatchLine::getNotBefore).min().orElseThrow();
+        var dueSeconds = new HashMap<Long, Long>();
+        for (var line : lines) if (line.getDueSec() != 0) dueSeconds.merge(line.getChange().getIno(), line.getDueSec(), Math::min);
+        return lines.stream().map(line -> line.toBuilder().setNotBefore(notBefore)
+                .setDueSec(line.getDueSec() == 0 ? 0 : dueSeconds.get(line.getChange().getIno())).build()).distinct().toList();
     }
 
     private static boolean isSameFile(Row one, Row other) {
@@ -322,14 +380,32 @@ public final class Batches {
         }
     }
 
+    private interface BatchSink {
+        void batch(List<BatchLine> lines) throws IOException;
+    }
+
+    private static void readAll(TierState state, BatchSink sink) throws IOException {
+        var seen = new TreeSet<Long>();
+        // A batch that ends before it is read may have left files to a batch that was not listed yet.
+        for (boolean ended = true; ended; ) {
+            ended = false;
+            for (long nr : numbers(state)) {
+                if (seen.contains(nr)) continue;
+                var lines = lines(state, nr);
+                if (lines.isEmpty() && !exists(state, nr)) ended = true;
+                else seen.add(nr);
+                sink.batch(lines);
+            }
+        }
+    }
+
     /// Objects that a batch is replacing, or whose deleted files it is forgetting. The catalogue in the bucket may still need them, even if no file does.
     public Set<String> beingReplaced() throws IOException {
         var objects = new TreeSet<String>();
-        for (long nr : numbers(state)) {
-            var lines = lines(state, nr);
+        readAll(state, lines -> {
             boolean changes = lines.stream().anyMatch(line -> line.hasChange() || line.getDeleted() != 0);
             if (changes && !lines.getLast().getCatalogued()) lines.forEach(line -> objects.add(line.getLoose()));
-        }
+        });
         return objects;
     }
 
@@ -345,18 +421,9 @@ public final class Batches {
         var at = read(state, 0);
         if (copying != null && !at.getCopying().equals(copying)) at = start;
         for (var row : held(state)) sink.row(row);
-        var seen = new TreeSet<Long>();
-        // A batch that ends before it is read may have left files to a batch that was not listed yet.
-        for (boolean ended = true; ended; ) {
-            ended = false;
-            for (long nr : numbers(state)) {
-                if (seen.contains(nr)) continue;
-                var lines = lines(state, nr);
-                if (lines.isEmpty() && !exists(state, nr)) ended = true;
-                else seen.add(nr);
-                for (var line : lines) if (line.hasChange()) sink.row(line.getChange());
-            }
-        }
+        readAll(state, lines -> {
+            for (var line : lines) if (line.hasChange()) sink.row(line.getChange());
+        });
         while (true) {
             var reply = volume.changes(FeedCut.question(at));
             for (var row : reply.getRowsList()) if (!FeedCut.isOwn(row)) sink.row(row);
@@ -451,8 +518,9 @@ public final class Batches {
 
     /// The changes that any agent has put off.
     public void putOff(RowSink sink) throws IOException {
-        for (long nr : numbers(state))
-            for (var line : lines(state, nr)) if (line.hasChange() && line.getNotBefore() != 0) sink.row(line.getChange());
+        readAll(state, lines -> {
+            for (var line : lines) if (line.hasChange() && line.getNotBefore() != 0) sink.row(line.getChange());
+        });
     }
 
     /// Why this agent last put a file off; null if it never did.

@@ -137,6 +137,24 @@ class BacklogTest {
     }
 
     @Test
+    void deferred_batches_are_merged_and_keep_their_files_and_their_age() throws IOException {
+        start("", false);
+        store.refused = "packs/";
+        for (int nr = 0; nr < 30; nr++) {
+            volume.write("file" + nr);
+            copyAfter(60);
+        }
+        var state = volume.state(TIER.name());
+        assertThat(state.list(Batches.DIR)).hasSizeLessThan(8);
+        assertThat(node.measure(new MountedTier(volume, state), now.getEpochSecond()).getLagSeconds()).isBetween(29 * 60L, 30 * 60L);
+        store.refused = "nothing";
+        copyAfter(600);
+        copyAfter(1);
+        assertThat(store.catalogue.values()).filteredOn(line -> !line.getCopy().isEmpty()).hasSize(30);
+        assertThat(state.list(Batches.DIR)).isEmpty();
+    }
+
+    @Test
     void retries_of_a_moved_directory_add_no_batches() throws IOException {
         start("copy.except = [\"*.tmp\"]", false);
         List.of("site", "new-site").forEach(volume::mkdir);
