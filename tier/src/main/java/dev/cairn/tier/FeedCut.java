@@ -60,9 +60,10 @@ public final class FeedCut {
         return (row.getPath().isEmpty() ? row.getOldPath() : row.getPath()).toStringUtf8().startsWith(Batches.OWN_FILES);
     }
 
-    /// Whether a file is in the feed only because its blocks were released or staged.
+    /// Whether a file is in the feed only because its blocks were released or staged. While changes wait, every copied file
+    /// counts as such: its copy may have moved it behind a young file, and only `copy.max-delay` bounds that wait.
     public static boolean isUnchanged(TierFile file, Tier tier, SharedOut cursor) {
-        return file.changedSeconds() <= cursor.getCaughtUpSec() && tier.hasCurrentCopy(file);
+        return (cursor.getWaiting() || file.changedSeconds() <= cursor.getCaughtUpSec()) && tier.hasCurrentCopy(file);
     }
 
     /// Fills [#rows] and [#held], and returns the cursor behind them.

@@ -23,7 +23,7 @@ class BusyProgramsTest {
     }
 
     LongStream usualSeeds() {
-        return LongStream.rangeClosed(1, 4);
+        return LongStream.of(1, 2, 3, 4, 10);
     }
 
     int days() {
