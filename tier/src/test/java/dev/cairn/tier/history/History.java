@@ -48,14 +48,14 @@ final class History implements ModelVolume.Judge {
     /// A rule can be taken out: the code that applies it then always gets the answer that lets it go on.
     enum Rule {
         NONE(1, ""),
-        BATCH_IS_OPEN(946, "was deleted"),
-        FILE_NEEDS(9, "a file needs it"),
-        SNAPSHOT_NEEDS(2, "a snapshot needs it"),
-        CATALOGUE_NEEDS(87, "the catalogue needs it"),
-        OTHER_VOLUME_NEEDS(19, "a restored volume needs it"),
-        BATCH_STILL_EXISTS(560, "was deleted"),
-        HISTORY_NEEDS(7, "an earlier state needs it"),
-        COPY_IS_CONFIRMED(76, "was lost"),
+        BATCH_IS_OPEN(949, "was deleted"),
+        FILE_NEEDS(11, "a file needs it"),
+        SNAPSHOT_NEEDS(4, "a snapshot needs it"),
+        CATALOGUE_NEEDS(186, "the catalogue needs it"),
+        OTHER_VOLUME_NEEDS(31, "a restored volume needs it"),
+        BATCH_STILL_EXISTS(571, "was deleted"),
+        HISTORY_NEEDS(13, "an earlier state needs it"),
+        COPY_IS_CONFIRMED(94, "was lost"),
         COPIES_IN_TWO_TIERS(1, "tiers with the released inode");
 
         /// The search for a history that notices the missing rule begins here. That only saves time.
@@ -69,6 +69,7 @@ final class History implements ModelVolume.Judge {
     }
 
     private static final int STEPS = 2500;
+    private static final Duration SETTLING_STEP = Duration.ofDays(8);
     private static final String GUEST = BucketUsers.key("2");
 
     /// What the actor does for a core.
@@ -144,6 +145,8 @@ final class History implements ModelVolume.Judge {
     private boolean faults = true;
     private long standingUntilTurn;
     private String standingReference = "";
+    /// The job that last asked whether a snapshot needs the standing object. Its next question about files is its last.
+    private Turns.Task askedSnapshots;
 
     /// @param aimedAt the rule for which the policy and the events are chosen, whether it is taken out or not
     History(long seed, Rule aimedAt, Rule takenOut) {
@@ -385,9 +388,12 @@ final class History implements ModelVolume.Judge {
                         && random.nextInt(losesBatches || meetsSweeps ? 3 : 8) == 0) {
                     standStill((Agent) turns.current.owner, (String) args[0]);
                 }
-                if (meetsSweeps && faults && method.getName().equals("having") && args[0].equals(standingReference)
-                        && isCalledBy("Collector.ask")) {
-                    changePlaces();
+                if (meetsSweeps && faults && args != null && standingReference.equals(args[0]) && isCalledBy("Collector.ask")) {
+                    if (method.getName().equals("isInSnapshot")) {
+                        askedSnapshots = turns.current;
+                    } else if (turns.current.equals(askedSnapshots)) {
+                        changePlaces();
+                    }
                 }
                 return result instanceof TierState state ? exposed(TierState.class, state) : result;
             } catch (InvocationTargetException e) {
@@ -473,7 +479,8 @@ final class History implements ModelVolume.Judge {
     private void requireNoExpiredLines(ModelStore store) throws IOException {
         try (var tree = CatalogueTree.ofVersions(Catalogue.SCRATCH).load(store.reader(), (_, _) -> {},
                 Catalogue.Unreadable.FAIL)) {
-            long bound = millis - policy.history().keep().multipliedBy(2).plusDays(1).toMillis();
+            // The last step looks like a jump of the clock, which does not count for expiry yet.
+            long bound = millis - SETTLING_STEP.toMillis() - policy.history().keep().multipliedBy(2).plusDays(1).toMillis();
             assertThat(tree.timelines(bound)).as("lines that have expired").allMatch(timeline -> timeline.expiredMillis() > bound);
         }
     }
@@ -516,7 +523,7 @@ final class History implements ModelVolume.Judge {
         }
         policy("release.after = never, verify { every = 1 day, read = 100% }");
         for (int week = 0; week < 4; week++) {
-            pass(Duration.ofDays(8));
+            pass(SETTLING_STEP);
             for (int i = 0; i < 8; i++) {
                 for (int runs = 0; runOne(); runs++) {
                     assertThat(runs).as("turns without rest").isLessThan(10_000);

@@ -127,6 +127,8 @@ final class Year {
             if (steps > 10 && random.nextInt(fault == Fault.NONE ? 30 : 10) == 0) {
                 changeFault();
             }
+            // No real commit spans hours.
+            volume.commit();
             millis += 1000 * (1 + random.nextLong(List.of(30L, 1200L, DAY, DAY).get(random.nextInt(4))));
             if (random.nextInt(200) == 0) {
                 setClocksBack();
@@ -140,6 +142,10 @@ final class Year {
                 if (fault == Fault.NONE && !volume.state(TIER.name()).list(Batches.DIR).isEmpty()) {
                     millis += Batches.AGAIN_AFTER.toMillis();
                     runAgent();
+                    if (!fromTimer) {
+                        // A lasting agent sees within seconds what has changed during a restore point.
+                        run(Schedule.Job.COPY);
+                    }
                 }
             }
             judgeHealth();
@@ -186,7 +192,7 @@ final class Year {
                 run(Schedule.Job.DAMAGE);
             }
             // A pass reads the whole catalogue, so only the renewal of locks gets one more often than every ten days.
-            if (seconds() - tendedSeconds > 10 * DAY || standing().getLocksExpiring()) {
+            if (seconds() - tendedSeconds > 10 * DAY || locksExpireBeforeNextRun()) {
                 run(Schedule.Job.HISTORY);
                 tendedSeconds = seconds();
                 judgePoints();
@@ -262,6 +268,11 @@ final class Year {
                 moments.requireRestorable(kept.isEmpty() ? kept : List.of(kept.getFirst(), kept.getLast()));
             });
         }
+    }
+
+    private boolean locksExpireBeforeNextRun() throws IOException {
+        var view = new MountedTier(volume, volume.state(TIER.name()));
+        return (fromTimer ? new Backlog(TIER).measure(view, seconds() + DAY / 2) : standing()).getLocksExpiring();
     }
 
     private TierStanding standing() throws IOException {
