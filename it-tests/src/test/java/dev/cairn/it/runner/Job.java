@@ -17,4 +17,10 @@ record Job(String module, String name, List<String> selectors, List<String> prop
         CLUSTER,
         ORDINARY
     }
+
+    static final String SEARCH = "search";
+
+    boolean searches() {
+        return name.equals(SEARCH);
+    }
 }

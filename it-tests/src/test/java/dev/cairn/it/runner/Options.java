@@ -51,6 +51,10 @@ record Options(boolean all, List<String> names, int rounds, boolean skipTests, D
         return search.isPositive();
     }
 
+    boolean onlySearches() {
+        return searches() && !all;
+    }
+
     boolean includesSlow() {
         return all || searches() || !names.isEmpty();
     }

@@ -46,9 +46,8 @@ final class Plan {
                 throw new IllegalArgumentException("no module or test class is called " + name);
             }
         }
-        if (options.searches()) {
-            List<String> selectors = classes.stream().flatMap(type -> selectors(type, options).stream()).toList();
-            return List.of(new Job(WHOLE_SYSTEM, "search", selectors, List.of(), Kind.DETERMINISTIC));
+        if (options.onlySearches()) {
+            return List.of(search(classes, options));
         }
         Map<String, Job> jobs = new LinkedHashMap<>();
         for (TestClass type : classes) {
@@ -63,7 +62,16 @@ final class Plan {
         if (options.all() && options.names().isEmpty()) {
             plan.addAll(furtherPasses(classes));
         }
+        if (options.searches()) {
+            // It comes last, when lanes begin to be idle.
+            plan.add(search(classes, options));
+        }
         return plan;
+    }
+
+    private static Job search(List<TestClass> classes, Options options) {
+        List<String> selectors = classes.stream().flatMap(type -> selectors(type, options).stream()).toList();
+        return new Job(WHOLE_SYSTEM, Job.SEARCH, selectors, List.of(), options.all() ? Kind.ORDINARY : Kind.DETERMINISTIC);
     }
 
     static boolean matchesPattern(String pattern, String text) {

@@ -111,7 +111,7 @@ final class Suite {
         var lanes = new ThreadPoolExecutor(1, JOBS_AT_ONCE, 0, TimeUnit.SECONDS, new LinkedBlockingQueue<>());
         try (lanes) {
             List<Future<Void>> started = new ArrayList<>();
-            if (round == 1 && options.names().isEmpty() && !options.searches()) {
+            if (round == 1 && options.names().isEmpty() && !options.onlySearches()) {
                 started.add(lanes.submit(() -> lint(logs.resolve("lint.log"))));
             }
             ofKind(jobs, Kind.DETERMINISTIC).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
@@ -166,7 +166,9 @@ final class Suite {
         Instant began = Instant.now();
         Path log = logs.resolve(job.name() + ".log");
         Path results = Files.writeString(logs.resolve(job.name() + ".outcomes").toAbsolutePath(), "");
-        List<String> properties = Stream.concat(common.stream(), job.properties().stream()).toList();
+        // Beside a search, the seed is the search's, and the other tests keep their own.
+        List<String> properties = Stream.concat(common.stream(), job.properties().stream())
+                .filter(property -> job.searches() || !options.searches() || !property.startsWith("-Dcairn.seed=")).toList();
         var process = new ProcessBuilder(command(job, properties, results)).directory(new File(job.module()));
         // No test may ask a cloud's metadata service for credentials.
         process.environment().put("AWS_EC2_METADATA_DISABLED", "true");
@@ -180,10 +182,10 @@ final class Suite {
         String trouble = execute(process, log);
         List<Outcome> outcomes = new ArrayList<>(Files.readAllLines(results).stream().map(Outcome::parse).toList());
         if (trouble != null || (outcomes.isEmpty() && !options.names().isEmpty())) {
-            String selectors = options.searches() ? "search " + String.join(" ", options.names())
+            String selectors = job.searches() ? "search " + String.join(" ", options.names())
                     : String.join(" ", job.selectors()).replaceAll("[a-z]+\\.", "");
             String why = trouble != null ? "the JVM of the tests " + trouble
-                    : "no %s has this name".formatted(options.searches() ? "simulation" : "test");
+                    : "no %s has this name".formatted(job.searches() ? "simulation" : "test");
             outcomes.add(new Outcome(Result.FAILED, selectors, why));
         }
         report.ended(job.name(), outcomes, properties, log, Duration.between(began, Instant.now()));
@@ -191,7 +193,7 @@ final class Suite {
     }
 
     private String classPath(Job job) throws IOException {
-        if (options.searches()) {
+        if (job.searches()) {
             // The simulations of all modules share one JVM.
             return Pattern.compile(":").splitAsStream(System.getProperty("java.class.path"))
                     .map(entry -> Path.of(entry).toAbsolutePath().toString()).collect(Collectors.joining(":"));
@@ -212,12 +214,12 @@ final class Suite {
         if (hasMountNamespaces && job.kind() != Kind.DETERMINISTIC) {
             command.addAll(0, OWN_MOUNTS);
         }
-        if (!options.sets("cairn.long") && options.search().toMinutes() < 3) {
+        if (!options.sets("cairn.long") && (!job.searches() || options.search().toMinutes() < 10)) {
             // These JVMs live for seconds: the optimising compiler would cost more time than it saves.
             command.addAll(List.of("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"));
         }
         command.addAll(properties);
-        if (options.searches()) {
+        if (job.searches()) {
             // With one carrier thread, a history's fibers hand over without waking a thread.
             command.addAll(List.of("-Djdk.virtualThreadScheduler.parallelism=1", "-XX:+UseSerialGC", Search.class.getName(),
                     results.toString(), options.search().toString()));
