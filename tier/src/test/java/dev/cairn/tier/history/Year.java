@@ -142,10 +142,11 @@ final class Year {
                 if (fault == Fault.NONE && !volume.state(TIER.name()).list(Batches.DIR).isEmpty()) {
                     millis += Batches.AGAIN_AFTER.toMillis();
                     runAgent();
-                    if (!fromTimer) {
-                        // A lasting agent sees within seconds what has changed during a restore point.
-                        run(Schedule.Job.COPY);
-                    }
+                }
+                if (fault == Fault.NONE && !fromTimer) {
+                    // A lasting agent sees within seconds what has changed during a restore point.
+                    volume.commit();
+                    run(Schedule.Job.COPY);
                 }
             }
             judgeHealth();
