@@ -146,12 +146,7 @@ public final class ExtentSet {
 
     /// How many blocks of `[from, to)` are in the set. It adds up the sums of leaves, and does not visit their extents.
     public long blocksWithin(long from, long to) {
-        return tree.countWithin(from, to, true);
-    }
-
-    /// How many extents reach into `[from, to)`, at the same cost.
-    public long extentsWithin(long from, long to) {
-        return tree.countWithin(from, to, false);
+        return tree.blocksWithin(from, to);
     }
 
     /// The first extent that has at least `count` blocks from `from` on, without its blocks before `from`; null when there is none.

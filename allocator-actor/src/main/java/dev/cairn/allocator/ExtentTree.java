@@ -155,16 +155,16 @@ final class ExtentTree {
             }
     }
 
-    /// The blocks in `[from, to)`, or the extents that reach into it. Only the leaves at both ends are decoded.
-    long countWithin(long from, long to, boolean blocks) {
+    /// The blocks in `[from, to)`. Only the leaves at both ends are decoded.
+    long blocksWithin(long from, long to) {
         if (from >= to || !(seek(from) && end() > from || next()) || start() >= to) return 0;
         int fromG = g, fromL = l;
-        long sum = blocks ? -LeafGroup.blocksOf(reader.read(groups[g], l), 0, i) - Math.max(0, from - start()) : -i;
+        long sum = -LeafGroup.blocksOf(reader.read(groups[g], l), 0, i) - Math.max(0, from - start());
         seek(to - 1);
         for (int h = fromG; h <= g; h++)
             for (int k = h == fromG ? fromL : 0, end = h == g ? l : groups[h].count; k < end; k++)
-                sum += blocks ? groups[h].blocks(k) : groups[h].sizes[k];
-        return sum + (blocks ? LeafGroup.blocksOf(reader.read(groups[g], l), 0, i + 1) - Math.max(0, end() - to) : i + 1);
+                sum += groups[h].blocks(k);
+        return sum + LeafGroup.blocksOf(reader.read(groups[g], l), 0, i + 1) - Math.max(0, end() - to);
     }
 
     ByteString encoded() {

@@ -230,7 +230,6 @@ class ExtentSetTest {
             long from = list.get(first).start() + random.nextInt(-2, 9), to = list.get(last).start() + random.nextInt(-2, 9);
             var inside = set.within(from, to, Integer.MAX_VALUE);
             assertThat(set.blocksWithin(from, to)).isEqualTo(Extent.blocks(inside));
-            assertThat(set.extentsWithin(from, to)).isEqualTo(inside.size());
         }
     }
 
