@@ -60,6 +60,7 @@
     <archunit.version>1.5.0</archunit.version>
     <s3proxy.version>3.1.0</s3proxy.version>
     <jclouds.version>2.7.0</jclouds.version>
+    <jacoco.version>0.8.14</jacoco.version>
     <jmh.version>1.37</jmh.version>
 
     <!-- What every JVM of Cairn is started with; the manifest of the node JAR grants native access by itself. -->
@@ -156,6 +157,12 @@
           </configuration>
         </plugin>
         <plugin><artifactId>maven-jar-plugin</artifactId><version>3.4.2</version></plugin>
+        <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version></plugin>
+        <!-- deploy/package calls it for the SBOM. -->
+        <plugin>
+          <groupId>org.cyclonedx</groupId><artifactId>cyclonedx-maven-plugin</artifactId><version>2.9.1</version>
+          <configuration><projectType>application</projectType><outputFormat>json</outputFormat><includeProvidedScope>false</includeProvidedScope></configuration>
+        </plugin>
         <plugin><artifactId>maven-install-plugin</artifactId><version>3.1.4</version></plugin>
         <plugin><artifactId>maven-shade-plugin</artifactId><version>3.6.1</version></plugin>
         <plugin><groupId>org.codehaus.mojo</groupId><artifactId>exec-maven-plugin</artifactId><version>3.5.1</version></plugin>
@@ -188,7 +195,7 @@
       <build>
         <plugins>
           <plugin>
-            <artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version>
+            <artifactId>maven-dependency-plugin</artifactId>
             <executions>
               <execution>
                 <phase>process-test-classes</phase>
@@ -196,6 +203,25 @@
                 <configuration><outputFile>${project.build.directory}/test.classpath</outputFile></configuration>
               </execution>
             </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
+      <!-- Fetches the tools for the coverage report of ./test. -->
+      <id>coverage</id>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-dependency-plugin</artifactId>
+            <configuration>
+              <artifactItems>
+                <artifactItem><groupId>org.jacoco</groupId><artifactId>org.jacoco.agent</artifactId><version>${jacoco.version}</version><classifier>runtime</classifier></artifactItem>
+                <artifactItem><groupId>org.jacoco</groupId><artifactId>org.jacoco.cli</artifactId><version>${jacoco.version}</version><classifier>nodeps</classifier></artifactItem>
+              </artifactItems>
+              <outputDirectory>${project.build.directory}/coverage</outputDirectory>
+              <stripVersion>true</stripVersion>
+            </configuration>
           </plugin>
         </plugins>
       </build>

@@ -24,6 +24,7 @@ enum Release {
                 mkdir "$kept/source"
                 cd "$kept/source"
                 git -C "$1" archive "$2" | tar -x --exclude='*/src/test/*'
+                export MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms512m ${MAVEN_OPTS-}"
                 mvn -q -B -DskipTests -Dcairn.aot.skip -pl node -am package >&2
                 mv cairn node/target/cairn-node.jar "$kept"
                 rm -rf "$kept/source"

@@ -141,8 +141,9 @@ public final class TestVolume implements AutoCloseable {
     }
 
     /// For nodes that live for a minute: the optimising compiler would take a third of their time, and compiling all that the training
-    /// run has compiled a tenth of their start.
-    public static final String QUICK_START = "-XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining";
+    /// run has compiled a tenth of their start. `it-tests/quick-jvm-options` explains the rest.
+    public static final String QUICK_START = "-XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining"
+            + " -XX:-BytecodeVerificationRemote -XX:MetaspaceSize=256m -XX:ReservedCodeCacheSize=240m";
     static final Map<String, String> SHORT_LIVED = Map.of("CAIRN_HEAP", "256m " + QUICK_START);
 
     public static Ran run(Duration limit, Map<String, String> environment, String... command) {

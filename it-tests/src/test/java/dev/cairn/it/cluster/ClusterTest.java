@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Test;
 
 /// Thousands of histories of a cluster; each call's answer is the one that some order of all calls gives, whatever fails.
 /// `-Dcairn.seed=N` plays one of them, `-Dcairn.long` plays them for a night.
+@Tag("background")
 class ClusterTest {
     private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 500_000 : 60);
 

@@ -8,6 +8,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /// `-Dcairn.seed=N` plays one history and tells it, `-Dcairn.long` plays 100 000, and `-Dcairn.histories=N` so many.
+@Tag("background")
 class CopyHistoryTest {
     private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 100_000 : 100);
     private static final int SEARCH_MAX = Integer.getInteger("cairn.search", 3000);

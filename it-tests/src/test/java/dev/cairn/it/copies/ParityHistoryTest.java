@@ -8,6 +8,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /// Both simulations with parity. `-Dcairn.seed=N` plays one history and tells it, and `-Dcairn.histories=N` plays so many.
+@Tag("background")
 class ParityHistoryTest {
     private static final int SEARCH_MAX = Integer.getInteger("cairn.search", 300);
 

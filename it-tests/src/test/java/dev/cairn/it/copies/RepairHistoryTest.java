@@ -12,6 +12,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /// No repair makes things worse. `-Dcairn.seed=N` plays one random history and tells it, and `-Dcairn.long` plays 3,000.
+@Tag("background")
 class RepairHistoryTest {
     private static final int THREE_MACHINES = 1;
     private static final int ONE_MACHINE = 3;

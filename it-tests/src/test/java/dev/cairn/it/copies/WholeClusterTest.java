@@ -9,6 +9,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /// `-Dcairn.seed=N` plays one history and tells it, `-Dcairn.long` plays 10 000, and `-Dcairn.histories=N` so many.
+@Tag("background")
 class WholeClusterTest {
     private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 10_000 : 24);
 

@@ -9,6 +9,8 @@ import java.time.Duration;
 import java.time.LocalTime;
 import java.time.ZoneId;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import org.awaitility.Awaitility;
 import org.junit.platform.commons.support.HierarchyTraversalMode;
@@ -28,6 +30,7 @@ final class Fork implements TestExecutionListener {
     private final Consumer<Outcome> outcomes;
     /// Tests may replace `System.out`.
     private final PrintStream log = System.out;
+    private final Map<TestIdentifier, Long> beganNanos = new ConcurrentHashMap<>();
 
     Fork(Consumer<Outcome> outcomes) {
         this.outcomes = outcomes;
@@ -72,7 +75,10 @@ final class Fork implements TestExecutionListener {
 
     @Override
     public void executionStarted(TestIdentifier test) {
-        log.println("=== " + LocalTime.now(ZoneId.systemDefault()) + " " + name(test) + " " + test.getDisplayName());
+        beganNanos.put(test, System.nanoTime());
+        long cpuMillis = ProcessHandle.current().info().totalCpuDuration().orElse(Duration.ZERO).toMillis();
+        log.println("=== " + LocalTime.now(ZoneId.systemDefault()) + " cpu=" + cpuMillis + "ms " + name(test) + " "
+                + test.getDisplayName());
     }
 
     @Override
@@ -107,7 +113,8 @@ final class Fork implements TestExecutionListener {
     }
 
     private void record(Result result, TestIdentifier test, String message) {
-        outcomes.accept(new Outcome(result, name(test), message));
+        long nowNanos = System.nanoTime();
+        outcomes.accept(new Outcome(result, name(test), message, Duration.ofNanos(nowNanos - beganNanos.getOrDefault(test, nowNanos))));
     }
 
     private static String name(TestIdentifier test) {

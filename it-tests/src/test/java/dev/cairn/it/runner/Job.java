@@ -9,10 +9,12 @@ import java.util.List;
 /// @param properties `-D` arguments that only this job has
 record Job(String module, String name, List<String> selectors, List<String> properties, Kind kind) {
     enum Kind {
-        /// It changes or measures the whole machine, so only a deterministic job may run beside it.
+        /// It changes or measures the whole machine, so only deterministic and background jobs may run beside it.
         EXCLUSIVE,
         /// It starts no node, and its result does not depend on timing.
         DETERMINISTIC,
+        /// It only computes, and has no timeout of its own. So it can live on the CPU time that the other jobs leave.
+        BACKGROUND,
         /// It keeps a cluster for minutes. Such jobs take turns, because the heartbeats of two clusters leave little CPU time for work.
         CLUSTER,
         ORDINARY

@@ -1,5 +1,8 @@
 package dev.cairn.it.runner;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -9,11 +12,13 @@ import java.util.List;
 /// @param names      modules, classes or `CLASS#METHOD`, where `*` stands for anything; empty: no such selection
 /// @param search     how long to play new seeds of the simulations; zero: the tests run as usual
 /// @param properties `-D` arguments for the tests
-record Options(boolean all, List<String> names, int rounds, boolean skipTests, Duration search, List<String> properties) {
+record Options(boolean all, List<String> names, int rounds, boolean skipTests, Duration search, List<String> properties,
+        AllowedSkips skips) {
     static Options parse(String... words) {
         boolean all = false;
         boolean skipTests = false;
         int rounds = 1;
+        AllowedSkips skips = AllowedSkips.ANY;
         Duration search = Duration.ZERO;
         List<String> names = new ArrayList<>();
         List<String> properties = new ArrayList<>();
@@ -32,6 +37,8 @@ record Options(boolean all, List<String> names, int rounds, boolean skipTests, D
                     throw new IllegalArgumentException("--repeat needs a number of rounds, as in --repeat 20");
                 }
                 rounds = Integer.parseInt(words[i]);
+            } else if (word.equals("--skips")) {
+                skips = readSkips(++i < words.length ? words[i] : "");
             } else if (word.equals("-DskipTests")) {
                 skipTests = true;
             } else if (word.startsWith("-Dtest=")) {
@@ -44,7 +51,19 @@ record Options(boolean all, List<String> names, int rounds, boolean skipTests, D
                 names.add(word);
             }
         }
-        return new Options(all, names, rounds, skipTests, search, properties);
+        return new Options(all, names, rounds, skipTests, search, properties, skips);
+    }
+
+    private static AllowedSkips readSkips(String file) {
+        try {
+            return new AllowedSkips(Files.readAllLines(Path.of(file)));
+        } catch (IOException e) {
+            throw new IllegalArgumentException("--skips needs a readable file, as in --skips .ci/skips: " + e, e);
+        }
+    }
+
+    boolean lints() {
+        return skipTests || (all && names.isEmpty());
     }
 
     boolean searches() {

@@ -2,6 +2,7 @@ package dev.cairn.it.runner;
 
 import dev.cairn.it.runner.Job.Kind;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -14,6 +15,7 @@ final class Plan {
     static final String SLOW = "slow";
     private static final String EXCLUSIVE = "exclusive";
     private static final String CLUSTER = "cluster";
+    private static final String BACKGROUND = "background";
     /// The tag of classes whose mounts live in the JVM of the test.
     private static final String EMBEDDED = "embedded";
     private static final String WHOLE_SYSTEM = "it-tests";
@@ -63,15 +65,16 @@ final class Plan {
             plan.addAll(furtherPasses(classes));
         }
         if (options.searches()) {
-            // It comes last, when lanes begin to be idle.
             plan.add(search(classes, options));
         }
+        // The longest job must not begin last, or it would end alone.
+        plan.sort(Comparator.comparing(job -> !job.name().endsWith(".StressTest")));
         return plan;
     }
 
     private static Job search(List<TestClass> classes, Options options) {
         List<String> selectors = classes.stream().flatMap(type -> selectors(type, options).stream()).toList();
-        return new Job(WHOLE_SYSTEM, Job.SEARCH, selectors, List.of(), options.all() ? Kind.ORDINARY : Kind.DETERMINISTIC);
+        return new Job(WHOLE_SYSTEM, Job.SEARCH, selectors, List.of(), Kind.DETERMINISTIC);
     }
 
     static boolean matchesPattern(String pattern, String text) {
@@ -118,6 +121,9 @@ final class Plan {
         if (type.tags().contains(EMBEDDED)) {
             return WHOLE_SYSTEM + "." + EMBEDDED;
         }
+        if (type.tags().contains(BACKGROUND)) {
+            return type.module() + "." + BACKGROUND;
+        }
         boolean slow = type.tags().contains(SLOW);
         if (type.tags().contains(EXCLUSIVE) || type.simpleName().equals("SmokeTest") || (slow && type.module().equals(WHOLE_SYSTEM))) {
             return type.module() + "." + type.simpleName();
@@ -131,6 +137,9 @@ final class Plan {
         }
         if (type.tags().contains(CLUSTER)) {
             return Kind.CLUSTER;
+        }
+        if (type.tags().contains(BACKGROUND)) {
+            return Kind.BACKGROUND;
         }
         return jobName(type).equals(type.module()) ? Kind.DETERMINISTIC : Kind.ORDINARY;
     }

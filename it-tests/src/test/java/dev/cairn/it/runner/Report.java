@@ -43,9 +43,8 @@ final class Report {
 
     /// @return whether nothing has failed
     synchronized boolean finish(Duration took) {
-        Map<String, Long> reasons = outcomes.stream().filter(outcome -> outcome.result() == Result.SKIPPED).collect(Collectors.groupingBy(
-                outcome -> outcome.message().lines().findFirst().orElse("").replaceFirst("^Assumption failed: ", ""),
-                TreeMap::new, Collectors.counting()));
+        Map<String, Long> reasons = outcomes.stream().filter(outcome -> outcome.result() == Result.SKIPPED)
+                .collect(Collectors.groupingBy(Outcome::reason, TreeMap::new, Collectors.counting()));
         reasons.forEach((reason, count) -> out.printf("skipped %d: %s%n", count, shortened(reason)));
         failures.stream().limit(FAILURES_MAX).forEach(failure -> out.printf("%n%s%n", failure));
         if (failures.size() > FAILURES_MAX) {
@@ -77,13 +76,9 @@ final class Report {
     }
 
     private static String counts(List<Outcome> some) {
-        long skipped = count(some, Result.SKIPPED);
-        return "%d passed, %d failed%s".formatted(count(some, Result.PASSED), count(some, Result.FAILED),
+        long skipped = Result.SKIPPED.countIn(some);
+        return "%d passed, %d failed%s".formatted(Result.PASSED.countIn(some), Result.FAILED.countIn(some),
                 skipped > 0 ? ", " + skipped + " skipped" : "");
-    }
-
-    private static long count(List<Outcome> some, Result result) {
-        return some.stream().filter(outcome -> outcome.result() == result).count();
     }
 
     private static String time(Duration took) {

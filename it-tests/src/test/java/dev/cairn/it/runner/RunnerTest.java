@@ -12,7 +12,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
+import javax.xml.xpath.XPathFactory;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.xml.sax.InputSource;
 
 class RunnerTest {
     private static final List<TestClass> CLASSES = List.of(new TestClass("node", "a.PureTest", Set.of()),
@@ -40,6 +43,28 @@ class RunnerTest {
         assertThat(Options.parse("search", "node").search()).hasMinutes(5);
         assertThat(selected("search", "3")).contains("a.PureTest", "a.RealTest").doesNotHaveDuplicates();
         assertThat(selected("search", "3", "Re*#who*")).containsExactly("a.RealTest#who*");
+    }
+
+    @Test
+    void a_skip_fails_unless_it_is_listed_with_its_job_and_its_reason() {
+        var skips = Options.parse("--skips", "../.ci/skips").skips();
+        var old = new Outcome(Result.SKIPPED, "TimesTest#birth", "Assumption failed: FUSE has no time of birth before Linux 6.6");
+        var other = new Outcome(Result.SKIPPED, "TimesTest#birth", "Assumption failed: needs root");
+        assertThat(skips.judge("it-tests.posix-cluster", old)).isEqualTo(old);
+        assertThat(skips.judge("it-tests.posix", old).result()).isEqualTo(Result.FAILED);
+        assertThat(skips.judge("it-tests.posix-cluster", other).message()).endsWith("it-tests.posix-cluster TimesTest#birth: needs root");
+        assertThat(Options.parse().skips().judge("it-tests.posix", other)).isEqualTo(other);
+        assertThatThrownBy(() -> Options.parse("--skips")).hasMessageContaining("needs a readable file");
+    }
+
+    @Test
+    void the_xml_has_durations_and_stays_readable_whatever_a_failure_says(@TempDir Path dir) throws Exception {
+        var failed = Outcome.parse(new Outcome(Result.FAILED, "A#b", "<\0&\nmore", Duration.ofMillis(1500)).line());
+        Path file = dir.resolve("TEST-node.xml");
+        JUnitXml.write(file, "node", List.of(failed, new Outcome(Result.SKIPPED, "B", "needs root")), Duration.ofSeconds(2));
+        assertThat(XPathFactory.newDefaultInstance().newXPath().evaluate(
+                "concat(/testsuite/@failures, '|', //testcase[@name='b']/@time, '|', //failure, '|', //skipped/@message)",
+                new InputSource(file.toUri().toString()))).isEqualTo("1|1.500|<?&\nmore|needs root");
     }
 
     @Test

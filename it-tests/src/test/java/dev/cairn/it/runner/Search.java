@@ -127,11 +127,12 @@ final class Search {
             next.playNext().ifPresentOrElse(failure -> {
                 String message = "seed %d, after %s: %s".formatted(next.seed, next.effort(), failure);
                 log.println("=== FAILED " + next.name() + " " + message);
-                outcomes.accept(new Outcome(Result.FAILED, next.name(), message));
+                outcomes.accept(new Outcome(Result.FAILED, next.name(), message, next.spent));
             }, () -> waiting.add(next));
         }
         waiting.stream().filter(simulation -> simulation.played > 0).sorted(Comparator.comparing(Simulation::name))
-                .forEach(simulation -> outcomes.accept(new Outcome(Result.PASSED, simulation.name(), simulation.effort())));
+                .forEach(simulation -> outcomes.accept(new Outcome(Result.PASSED, simulation.name(), simulation.effort(),
+                        simulation.spent)));
     }
 
     /// Returns why the test has not passed with this seed.

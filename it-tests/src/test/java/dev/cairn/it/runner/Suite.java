@@ -13,16 +13,16 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Queue;
 import java.util.Set;
 import java.util.SplittableRandom;
+import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.ThreadPoolExecutor;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -33,9 +33,12 @@ import org.junit.platform.commons.support.AnnotationSupport;
 final class Suite {
     private static final Path LOGS = Path.of("target", "test-logs");
     private static final Path OWN_CLASSES = Path.of("it-tests", "target", "test-classes").toAbsolutePath();
+    /// JaCoCo's agent with its options, for `--coverage`.
+    private static final String AGENT = System.getProperty("cairn.test.agent", "");
     private static final int CPUS = Runtime.getRuntime().availableProcessors();
-    /// Tests of the whole system wait for leases and timeouts for much of their time, so three of them keep two CPUs busy.
-    private static final int JOBS_AT_ONCE = Math.min(3, CPUS + 1);
+    /// Each node has a session of its own. Where the kernel schedules by session, `nice` alone would not yield to nodes.
+    private static final List<String> LOW_PRIORITY = List.of("setsid", "sh", "-c",
+            "{ echo 10 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 10 \"$@\"", "sh");
     /// A test's own mount namespace copies the mounts that it sees, and their unmount is then refused. So no job sees another's mounts.
     /// Nor does it see another's nodes, because a command asks every node that it finds, and waits for one that a test has paused.
     private static final List<String> OWN_MOUNTS = List.of("unshare", "--mount", "sh", "-ec",
@@ -43,12 +46,10 @@ final class Suite {
 
     private final Options options;
     private final Report report = new Report(System.out);
-    private final Duration testLimit;
     private final boolean hasMountNamespaces;
 
     private Suite(Options options) throws IOException, InterruptedException {
         this.options = options;
-        testLimit = options.sets("cairn.long") ? Duration.ofHours(12) : Duration.ofMinutes(15);
         hasMountNamespaces = new ProcessBuilder(Stream.concat(OWN_MOUNTS.stream(), Stream.of("true")).toList()).start().waitFor() == 0;
     }
 
@@ -96,7 +97,7 @@ final class Suite {
         return classes;
     }
 
-    private void play(List<Job> jobs, int round) throws IOException, InterruptedException, ExecutionException {
+    private void play(List<Job> jobs, int round) throws Exception {
         Path logs = Files.createDirectories(options.rounds() == 1 ? LOGS : LOGS.resolve("round-" + round));
         List<String> properties = new ArrayList<>(options.properties());
         if (options.searches() && !options.sets("cairn.seed")) {
@@ -108,58 +109,78 @@ final class Suite {
         if (options.rounds() > 1) {
             System.out.printf("round %d of %d%n", round, options.rounds());
         }
-        var lanes = new ThreadPoolExecutor(1, JOBS_AT_ONCE, 0, TimeUnit.SECONDS, new LinkedBlockingQueue<>());
-        try (lanes) {
-            List<Future<Void>> started = new ArrayList<>();
-            if (round == 1 && options.names().isEmpty() && !options.onlySearches()) {
-                started.add(lanes.submit(() -> lint(logs.resolve("lint.log"))));
+        Map<Kind, Queue<Callable<Void>>> waiting = new EnumMap<>(Kind.class);
+        for (Kind kind : Kind.values()) {
+            waiting.put(kind, new ConcurrentLinkedQueue<>());
+        }
+        if (round == 1 && options.lints()) {
+            waiting.get(Kind.BACKGROUND).add(() -> lint(logs.resolve("lint.log")));
+        }
+        if (round == 1 && Boolean.getBoolean("cairn.test.caches")) {
+            waiting.get(Kind.EXCLUSIVE).add(() -> recordCaches(logs.resolve("caches.log")));
+        }
+        jobs.forEach(job -> waiting.get(job.kind()).add(() -> run(job, properties, logs)));
+        runInLanes(waiting);
+    }
+
+    /// Tests of the whole system wait for leases and timeouts for much of their time, so three of them share two CPUs, and background
+    /// jobs fill the gaps. A second cluster begins only when no ordinary job waits any more.
+    private static void runInLanes(Map<Kind, Queue<Callable<Void>>> waiting) throws Exception {
+        try (var threads = Executors.newCachedThreadPool()) {
+            List<Future<Void>> lanes = new ArrayList<>();
+            lanes.add(threads.submit(() -> runInTurn(waiting, Kind.BACKGROUND)));
+            Future<Void> deterministic = threads.submit(() -> runInTurn(waiting, Kind.DETERMINISTIC));
+            runInTurn(waiting, Kind.EXCLUSIVE);
+            lanes.add(threads.submit(() -> runInTurn(waiting, Kind.CLUSTER, Kind.ORDINARY, Kind.BACKGROUND)));
+            if (CPUS > 1) {
+                lanes.add(threads.submit(() -> runInTurn(waiting, Kind.DETERMINISTIC, Kind.ORDINARY, Kind.CLUSTER, Kind.BACKGROUND)));
             }
-            ofKind(jobs, Kind.DETERMINISTIC).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
-            if (round == 1 && Boolean.getBoolean("cairn.test.caches")) {
-                recordCaches(logs.resolve("caches.log"));
-            }
-            for (Job job : ofKind(jobs, Kind.EXCLUSIVE)) {
-                run(job, properties, logs);
-            }
-            ofKind(jobs, Kind.ORDINARY).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
-            // Clusters take turns on this thread. A second one begins only when no ordinary job waits any more.
-            Queue<Job> clusters = new ConcurrentLinkedQueue<>(ofKind(jobs, Kind.CLUSTER));
-            started.add(lanes.submit(() -> runInTurn(clusters, properties, logs)));
-            lanes.setCorePoolSize(JOBS_AT_ONCE - 1);
-            runInTurn(clusters, properties, logs);
-            // The linter is the longest job of ./test, and a third lane would only take CPU time from it.
-            lanes.setCorePoolSize(options.includesSlow() ? JOBS_AT_ONCE : Math.min(JOBS_AT_ONCE, CPUS));
-            for (Future<Void> job : started) {
-                job.get();
+            deterministic.get();
+            runInTurn(waiting, Kind.ORDINARY, Kind.BACKGROUND);
+            for (Future<Void> lane : lanes) {
+                lane.get();
             }
         }
     }
 
-    private Void runInTurn(Queue<Job> jobs, List<String> properties, Path logs) throws IOException, InterruptedException {
-        for (Job job = jobs.poll(); job != null; job = jobs.poll()) {
-            run(job, properties, logs);
+    private static Void runInTurn(Map<Kind, Queue<Callable<Void>>> waiting, Kind... kinds) throws Exception {
+        for (Kind kind : kinds) {
+            for (var job = waiting.get(kind).poll(); job != null; job = waiting.get(kind).poll()) {
+                job.call();
+            }
         }
         return null;
     }
 
-    private static List<Job> ofKind(List<Job> jobs, Kind kind) {
-        return jobs.stream().filter(job -> job.kind() == kind).toList();
-    }
-
     /// The training run mounts volumes, so it counts as an exclusive job.
-    private void recordCaches(Path log) throws IOException, InterruptedException {
+    private Void recordCaches(Path log) throws IOException, InterruptedException {
         Instant began = Instant.now();
-        boolean recorded = execute(new ProcessBuilder("./cairn", "prepare"), log) == null;
+        boolean recorded = execute(new ProcessBuilder("./cairn", "prepare"), Kind.EXCLUSIVE, log) == null;
         var outcome = new Outcome(recorded ? Result.PASSED : Result.FAILED, "all", Files.readString(log));
-        report.ended("caches", List.of(outcome), List.of(), log, Duration.between(began, Instant.now()));
+        return ended("caches", List.of(outcome), List.of(), log, began);
     }
 
     private Void lint(Path log) throws IOException, InterruptedException {
         Instant began = Instant.now();
-        boolean clean = execute(new ProcessBuilder("lint/run"), log) == null;
+        boolean clean = execute(new ProcessBuilder("lint/run"), Kind.BACKGROUND, log) == null;
         var outcome = new Outcome(clean ? Result.PASSED : Result.FAILED, "-DskipTests", clean ? "" : Files.readString(log));
-        report.ended("lint", List.of(outcome), List.of(), log, Duration.between(began, Instant.now()));
+        return ended("lint", List.of(outcome), List.of(), log, began);
+    }
+
+    private Void ended(String job, List<Outcome> outcomes, List<String> properties, Path log, Instant began) throws IOException {
+        Duration took = Duration.between(began, Instant.now());
+        List<Outcome> judged = outcomes.stream().map(outcome -> options.skips().judge(job, outcome)).toList();
+        report.ended(job, judged, properties, log, took);
+        JUnitXml.write(log.resolveSibling("TEST-" + job + ".xml"), job, judged, took);
         return null;
+    }
+
+    private boolean hasLowPriority(Kind kind) {
+        return kind == Kind.BACKGROUND && options.all();
+    }
+
+    private Duration testLimit(Kind kind) {
+        return options.sets("cairn.long") ? Duration.ofHours(12) : Duration.ofMinutes(hasLowPriority(kind) ? 60 : 15);
     }
 
     private Void run(Job job, List<String> common, Path logs) throws IOException, InterruptedException {
@@ -179,7 +200,7 @@ final class Suite {
             // Most nodes live for seconds, too. The POSIX tests and the long forms have the flags that users have.
             process.environment().putIfAbsent("CAIRN_HEAP", "1g " + TestVolume.QUICK_START);
         }
-        String trouble = execute(process, log);
+        String trouble = execute(process, job.kind(), log);
         List<Outcome> outcomes = new ArrayList<>(Files.readAllLines(results).stream().map(Outcome::parse).toList());
         if (trouble != null || (outcomes.isEmpty() && !options.names().isEmpty())) {
             String selectors = job.searches() ? "search " + String.join(" ", options.names())
@@ -188,8 +209,7 @@ final class Suite {
                     : "no %s has this name".formatted(job.searches() ? "simulation" : "test");
             outcomes.add(new Outcome(Result.FAILED, selectors, why));
         }
-        report.ended(job.name(), outcomes, properties, log, Duration.between(began, Instant.now()));
-        return null;
+        return ended(job.name(), outcomes, properties, log, began);
     }
 
     private String classPath(Job job) throws IOException {
@@ -208,21 +228,25 @@ final class Suite {
                 "-ea", "-Xmx3g", "--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow",
                 "--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED", "-cp", classPath(job),
                 // A test that hangs fails, and shows where its threads are.
-                "-Djunit.jupiter.execution.timeout.default=" + testLimit.toMinutes() + "m",
+                "-Djunit.jupiter.execution.timeout.default=" + testLimit(job.kind()).toMinutes() + "m",
                 "-Djunit.jupiter.extensions.autodetection.enabled=true",
                 "-Djunit.jupiter.execution.timeout.threaddump.enabled=true", "-Djqwik.database="));
         if (hasMountNamespaces && job.kind() != Kind.DETERMINISTIC) {
             command.addAll(0, OWN_MOUNTS);
         }
         if (!options.sets("cairn.long") && (!job.searches() || options.search().toMinutes() < 10)) {
-            // These JVMs live for seconds: the optimising compiler would cost more time than it saves.
-            command.addAll(List.of("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"));
+            command.add("@" + Path.of("it-tests", "quick-jvm-options").toAbsolutePath());
+        }
+        if (job.searches() || (job.kind() == Kind.BACKGROUND && !options.sets("cairn.long"))) {
+            // With one carrier thread, a history's fibers hand over without waking a thread.
+            command.add("-Djdk.virtualThreadScheduler.parallelism=1");
+        }
+        if (!AGENT.isEmpty()) {
+            command.add("-javaagent:" + AGENT);
         }
         command.addAll(properties);
         if (job.searches()) {
-            // With one carrier thread, a history's fibers hand over without waking a thread.
-            command.addAll(List.of("-Djdk.virtualThreadScheduler.parallelism=1", "-XX:+UseSerialGC", Search.class.getName(),
-                    results.toString(), options.search().toString()));
+            command.addAll(List.of("-XX:+UseSerialGC", Search.class.getName(), results.toString(), options.search().toString()));
         } else {
             command.addAll(List.of(Fork.class.getName(), results.toString(), Boolean.toString(options.includesSlow())));
         }
@@ -231,9 +255,12 @@ final class Suite {
     }
 
     /// @return null when the process has ended with 0, otherwise what became of it
-    private String execute(ProcessBuilder builder, Path log) throws IOException, InterruptedException {
+    private String execute(ProcessBuilder builder, Kind kind, Path log) throws IOException, InterruptedException {
+        if (hasLowPriority(kind)) {
+            builder.command().addAll(0, LOW_PRIORITY);
+        }
         Process process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).redirectInput(new File("/dev/null")).start();
-        Duration limit = testLimit.multipliedBy(2).plus(options.search());
+        Duration limit = testLimit(kind).multipliedBy(2).plus(options.search());
         if (process.waitFor(limit)) {
             return process.exitValue() == 0 ? null : "ended with " + process.exitValue();
         }

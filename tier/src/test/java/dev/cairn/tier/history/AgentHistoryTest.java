@@ -20,6 +20,7 @@ import org.slf4j.LoggerFactory;
 
 /// Plays seeded [History]s. `-Dcairn.seed=N` plays one with its log, and `-Dcairn.seeds=N` so many.
 @Tag("slow")
+@Tag("background")
 class AgentHistoryTest {
     private static final Logger ROOT = (Logger) LoggerFactory.getLogger(Logger.ROOT_LOGGER_NAME);
     private static final int SEEDS = Integer.getInteger("cairn.seeds", System.getProperty("cairn.long") == null ? 15 : 1000);

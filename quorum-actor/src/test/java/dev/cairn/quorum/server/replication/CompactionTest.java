@@ -27,6 +27,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /// The server's side of compaction, with a mount whose moves take no time.
 @Tag("slow")
+@Tag("background")
 class CompactionTest {
     private static final HolderId MOUNT = HolderId.mount(RID);
 

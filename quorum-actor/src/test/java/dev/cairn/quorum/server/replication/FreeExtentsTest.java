@@ -22,6 +22,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 /// The server of a machine with 18 disks of 16 TB, 85 % full, with `-Dcairn.extents` free extents. It prints the CPU times
 /// of docs/reference/timings.md, and asserts sizes.
 @Tag("slow")
+@Tag("background")
 class FreeExtentsTest {
     private static final long DISK_BYTES = 16_000_000_000_000L;
     private static final long EXTENTS = Long.getLong("cairn.extents", 2_000_000);

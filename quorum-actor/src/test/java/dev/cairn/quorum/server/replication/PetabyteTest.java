@@ -30,8 +30,11 @@ import org.junit.jupiter.api.Test;
 /// Ten machines with ten disks of 20 TB each, simulated. It prints the figures of docs/design/copies.md. Times are CPU times. Their
 /// bounds are wide, and only catch work that grows with the size of the map.
 @Tag("slow")
+@Tag("background")
 class PetabyteTest {
     private static final long DISK_BYTES = 20_000_000_000_000L;
+    /// For the times that are only printed.
+    private static final int REPEATS = Boolean.getBoolean("cairn.long") ? 5 : 1;
 
     private final PlacedVolume volume = new PlacedVolume(DISK_BYTES);
 
@@ -70,9 +73,9 @@ class PetabyteTest {
         assertThat(volume.totalBytes(Role.DATA)).isGreaterThan(980_000_000_000_000L);
         assertThat(mapBytes).isLessThan((int) (4 * MIB));
 
-        meanMillis("a mount fetches and applies the map", 5, _ -> startMount());
-        meanMillis("a step of the planner", 5, _ -> Placement.plan(map, volume.state.pools(), 0));
-        meanMillis("the report for status, counted anew", 5, _ -> volume.report());
+        meanMillis("a mount fetches and applies the map", REPEATS, _ -> startMount());
+        meanMillis("a step of the planner", REPEATS, _ -> Placement.plan(map, volume.state.pools(), 0));
+        meanMillis("the report for status, counted anew", REPEATS, _ -> volume.report());
         assertThat(meanMillis("a tick at rest", 1000, _ -> volume.tick())).isLessThan(10);
 
         var chunks = List.copyOf(map.chunks(Role.DATA));
