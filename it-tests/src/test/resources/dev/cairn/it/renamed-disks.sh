@@ -29,6 +29,9 @@ on a "ln -s $meta /dev/loop-first; ln -s $data /dev/loop-second; mkdir /archive
     ln -sf $data /dev/loop-first; ln -sf $meta /dev/loop-second
     cairn up --at-boot /archive; grep text /archive/file; grep '^$data /archive .*noexec' /proc/mounts"
 
+echo "== SIGKILL for the whole unit spares the process that frees a dead node"
+await on a 'grep "/run-.*scope" "/proc/$(pgrep -of "[m]ount-watchdog$")/cgroup"'
+
 echo "== a cluster's disks: the node finds one beside its clone, and the operator names one that no search finds"
 on a 'cairn up --listen 127.0.0.1 /archive; timeout 60 sh -c "until grep serial.*meta /root/state/member.json; do sleep 0.2; done"
     cairn down --no-at-boot --state /root/state; rm /dev/loop*; mkdir /dev/elsewhere'

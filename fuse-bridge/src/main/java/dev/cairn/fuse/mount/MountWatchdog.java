@@ -20,13 +20,17 @@ final class MountWatchdog implements AutoCloseable {
     private static final Duration ENDS_WITHIN = Duration.ofSeconds(2);
     /// Standard output is the abort file. The working directory stays with the process even if its pid is reused. A crash leaves no
     /// zombie, because the core dump first waits for all threads. systemd sends a hanging node's SIGABRT to the whole unit.
+    /// `systemctl kill` and systemd-oomd send SIGKILL that way, so the child takes a scope of its own where systemd gives it one.
     private static final String SCRIPT = """
             trap '' HUP INT QUIT ABRT TERM
             exec 2>/dev/null
             cd "$1" || exit
-            while sleep 1 && [ -e status ]; do
-                if grep -qE '^(State:.Z|CoreDumping:.1)' status; then echo 1; exit; fi
-            done
+            watch='while sleep 1 && [ -e status ]; do
+                if grep -qE "^(State:.Z|CoreDumping:.1)" status; then echo 1; exit; fi
+            done'
+            scope="systemd-run --scope --quiet --collect --no-ask-password --description=$0 --property=DefaultDependencies=no"
+            if [ -w /run/systemd/system ] && timeout -s KILL 5 $scope true; then exec $scope sh -c "$watch" "$0"; fi
+            eval "$watch"
             """;
 
     private final int abortFd;
