@@ -284,10 +284,12 @@ public sealed class CopiesView permits PairView {
 
     // ---- conditions
 
+    /// Every device has at least its number here, because a notification tells a further failure by it.
     private static String named(List<CopiesReport.Device> devices, Function<CopiesReport.Device, String> remark) {
         return devices.stream().limit(DEVICES_NAMED_MAX).map(found -> "device " + found.getDevice().getNr()
                         + (ChunkMap.isOwned(found.getDevice()) ? " on " + found.getDevice().getNodeId() : "") + remark.apply(found))
-                .collect(Collectors.joining(", ")) + (devices.size() > DEVICES_NAMED_MAX ? " and more" : "");
+                .collect(Collectors.joining(", ")) + devices.stream().skip(DEVICES_NAMED_MAX)
+                .map(found -> ", device " + found.getDevice().getNr()).collect(Collectors.joining());
     }
 
     /// Whether devices are out, and all of them are this node's.

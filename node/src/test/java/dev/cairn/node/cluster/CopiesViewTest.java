@@ -39,6 +39,13 @@ class CopiesViewTest {
     }
 
     @Test
+    void a_disk_that_dies_beside_an_absent_machine_is_named() {
+        var report = report("a", "a", "a", "a", "a", "a", "b");
+        report.getDevicesBuilderList().forEach(found -> found.getDeviceBuilder().setOut(true));
+        assertThat(view(report, 2, 3).conditions().getFirst().what()).contains("device 0 on a", "device 6");
+    }
+
+    @Test
     void copies_that_the_policy_is_about_to_drop_do_not_count() {
         var report = report("a", "b", "c");
         report.getPolicyBuilder().setDataCopies(1);
