@@ -17,6 +17,7 @@ import dev.cairn.node.host.HostMonitor;
 import dev.cairn.node.layout.RescueDevices;
 import dev.cairn.node.notify.ConditionLog;
 import dev.cairn.node.notify.Notifier;
+import dev.cairn.node.notify.RecentLosses;
 import dev.cairn.node.restart.Handover;
 import dev.cairn.node.restart.Restart;
 import dev.cairn.node.status.Condition;
@@ -35,6 +36,7 @@ import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -63,7 +65,8 @@ final class Node implements ManagedNode, AutoCloseable {
     private final HostMonitor host;
     private final Optional<Notifier> notifier;
     private final ConditionLog conditionLog = new ConditionLog();
-    private final Worker logger = new Worker("condition-log", Duration.ofSeconds(1), () -> conditionLog.observe(status().report().getConditionsList()));
+    private final Worker logger = new Worker("condition-log", Duration.ofSeconds(1), this::recordConditions);
+    private final RecentLosses losses;
     /// A restart has it alone. Unmounts share it, so that a lazy one can overtake one that waits.
     private final ReentrantReadWriteLock unmounting = new ReentrantReadWriteLock();
     final PrometheusMeterRegistry meters = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
@@ -88,6 +91,7 @@ final class Node implements ManagedNode, AutoCloseable {
         this.state = state;
         agents = new TierAgents(state);
         notifier = Notifier.of(config);
+        losses = new RecentLosses(state);
         host = new HostMonitor(state, () -> Optional.ofNullable(wanted), () -> volume == null ? List.of() : volume.devices().paths());
     }
 
@@ -309,6 +313,7 @@ final class Node implements ManagedNode, AutoCloseable {
         var health = new VolumeHealth(open, meters);
         health.addFacts(report);
         var conditions = new ArrayList<>(health.conditions());
+        conditions.addAll(losses.missingFrom(conditions, Instant.now()));
         conditions.addAll(host.conditions());
         notifier.flatMap(Notifier::condition).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
@@ -325,6 +330,12 @@ final class Node implements ManagedNode, AutoCloseable {
         else if (dir == null && !config.mounts().isEmpty())
             conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted" + (cluster == null ? "" : cluster.departure.waitText())));
         return new NodeStatus(advice().complete(NodeStatus.of(report, conditions).report().toBuilder()).build());
+    }
+
+    private void recordConditions() throws IOException {
+        var conditions = status().report().getConditionsList();
+        conditionLog.observe(conditions);
+        losses.observe(conditions, Instant.now());
     }
 
     private void addToSummary(NodeSummary.Builder summary) {

@@ -21,7 +21,7 @@ import org.slf4j.LoggerFactory;
 public final class FailedWriteBacks {
     private static final Logger LOG = LoggerFactory.getLogger(FailedWriteBacks.class);
     /// An operator who looks once a day sees the failure.
-    private static final Duration SHOWN_FOR = Duration.ofDays(1);
+    public static final Duration SHOWN_FOR = Duration.ofDays(1);
     private static final Duration LOGGED_EVERY = Duration.ofMinutes(1);
     private static final int FILES_MAX = 1000;
 

@@ -32,7 +32,7 @@ import org.slf4j.LoggerFactory;
 /// | an fcntl or flock lock | the handle that took it | EIO until it is released |
 public final class Losses {
     private static final Logger LOG = LoggerFactory.getLogger(Losses.class);
-    private static final Duration RECENT = Duration.ofHours(1);
+    public static final Duration RECENT = Duration.ofHours(1);
     private static final int INODES_IN_STATUS = 5;
     private static final int INODES_IN_LOG = 1000;
 
