@@ -64,7 +64,8 @@ final class Survey {
     }
 
     static ManagedChannel connect(QuorumSlot slot, Optional<GrpcTlsConfig> tls) {
-        var channel = NettyChannelBuilder.forAddress(slot.address(), slot.journalPort()).proxyDetector(_ -> null);
+        // With retries, a call throws a NullPointerException if its channel is closed while it starts.
+        var channel = NettyChannelBuilder.forAddress(slot.address(), slot.journalPort()).proxyDetector(_ -> null).disableRetry();
         return tls.map(config -> channel.sslContext(GrpcUtil.buildSslContextForClient(config))).orElseGet(channel::usePlaintext).build();
     }
 
