@@ -37,6 +37,8 @@ final class Compactor {
     private static final Logger LOG = LoggerFactory.getLogger(Compactor.class);
     private static final int ITEMS_PER_STEP = 1024;
     private static final int MOVE_BLOCKS_MAX = Stripes.BLOCKS;
+    /// To find out whether the mount is read-only, the node has to parse the kernel's table of mounts.
+    private static final int IDLE_STEPS_PER_CHECK = 20;
 
     private record Move(long ino, Mapping part) {}
 
@@ -54,6 +56,7 @@ final class Compactor {
     private boolean wrapped;
     private boolean walked;
     private boolean needsNewest;
+    private long idleSteps;
 
     Compactor(ScrubView live, LongConsumer movedBytes) {
         this.live = live;
@@ -63,9 +66,12 @@ final class Compactor {
     /// Does a little of the work, and returns whether there was any.
     boolean step() throws DeviceException {
         var orders = live.chunks().compaction;
+        var round = orders.pending().orElse(null);
+        if (round == null && idleSteps++ % IDLE_STEPS_PER_CHECK != 0) {
+            return false;
+        }
         boolean able = !live.readOnly.getAsBoolean();
         orders.setAble(able);
-        var round = orders.pending().orElse(null);
         if (round == null || !able) {
             return false;
         }

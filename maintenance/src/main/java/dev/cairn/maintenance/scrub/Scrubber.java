@@ -22,7 +22,6 @@ import dev.cairn.transaction.client.MountClient;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
-import io.micrometer.core.instrument.Timer;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -40,6 +39,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletionStage;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
+import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -75,7 +75,7 @@ public final class Scrubber implements AutoCloseable {
 
     final Sweeps sweeps;
     private final MountClient client;
-    private final MeterRegistry meters;
+    private final LongSupplier requests;
     private final Pace pace = new Pace(System.nanoTime());
     private final DiskPass.Surroundings around;
     private final ScrubView mount;
@@ -108,10 +108,10 @@ public final class Scrubber implements AutoCloseable {
     private long unlisted;
     private long scheduledSinceSeconds;
 
-    private Scrubber(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters, String node,
+    private Scrubber(MountClient client, BooleanSupplier readOnly, LongSupplier requests, Path stateFile, MeterRegistry meters, String node,
             Function<VolumeDevice, CompletionStage<Link>> links) {
         this.client = client;
-        this.meters = meters;
+        this.requests = requests;
         mount = new ScrubView(client, readOnly);
         repair = new Repair(mount);
         unwritten = new UnwrittenExtents(mount);
@@ -132,10 +132,11 @@ public final class Scrubber implements AutoCloseable {
 
     /// Resumes the scrub that `stateFile` describes, if it was running.
     ///
-    /// @param links to the node that owns a device
-    public static Scrubber open(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters, String node,
-            Function<VolumeDevice, CompletionStage<Link>> links) {
-        var scrubber = new Scrubber(client, readOnly, stateFile, meters, node, links);
+    /// @param requests that the kernel has made so far
+    /// @param links    to the node that owns a device
+    public static Scrubber open(MountClient client, BooleanSupplier readOnly, LongSupplier requests, Path stateFile, MeterRegistry meters,
+                                String node, Function<VolumeDevice, CompletionStage<Link>> links) {
+        var scrubber = new Scrubber(client, readOnly, requests, stateFile, meters, node, links);
         Gauge.builder("cairn.damage", scrubber, self -> (double) unrepaired(self.status()))
                 .description("Damaged blocks and files that this node has found and not repaired").register(meters);
         Gauge.builder("cairn.scrub.finished.timestamp.seconds", scrubber, self -> (double) self.status().getFinishedSec())
@@ -313,7 +314,7 @@ public final class Scrubber implements AutoCloseable {
     }
 
     private void tendPasses() {
-        pace.countRequests(meters.find("cairn_fuse_requests").timers().stream().mapToLong(Timer::count).sum(), System.nanoTime());
+        pace.countRequests(requests.getAsLong(), System.nanoTime());
         if (tend()) save();
     }
 

@@ -58,7 +58,7 @@ public final class ClusterWatch implements AutoCloseable {
     private static final Duration DISKS_IN_WITHIN = Duration.ofSeconds(5);
     private static final Duration LOOK_AGAIN = Duration.ofMillis(100);
     private static final Duration FAREWELL_WITHIN = Duration.ofMillis(300);
-    /// A cluster asks for its copies every second, and any other volume at each refresh.
+    /// A cluster asks for its copies at each beat, and any other volume at each refresh.
     private static final Duration CLUSTER_COPIES_CURRENT = Duration.ofSeconds(5);
     private static final Duration COPIES_OVERDUE = Duration.ofMinutes(5);
     /// A busy mount always has shorter waits.
@@ -85,7 +85,7 @@ public final class ClusterWatch implements AutoCloseable {
     private final TierWatch tiers;
     private final Worker scheduler = new Worker("scrub-schedule", INTERVAL, this::tendScrubs);
     private final LastScrub lastScrub;
-    private final Worker heartbeat = new Worker("heartbeat", INTERVAL, this::beat);
+    private final Worker heartbeat = new Worker("heartbeat", INTERVAL, this::beatUnlessResting);
     private final Worker refresher = new Worker("status", REFRESH_INTERVAL, () -> {
         forgetGoneDisks();
         var _ = refresh();
@@ -95,6 +95,8 @@ public final class ClusterWatch implements AutoCloseable {
     private volatile Optional<Heard> server = Optional.empty();
     private volatile Optional<Space> space = Optional.empty();
     private volatile Optional<Copies> copies = Optional.empty();
+    /// Only the heartbeat's thread uses it.
+    private boolean skippedBeat;
     // Guarded by this.
     private boolean closed;
 
@@ -146,6 +148,14 @@ public final class ClusterWatch implements AutoCloseable {
         guarded(this::beat);
     }
 
+    /// A node without a slot skips no beat, because its summaries have one more step to go.
+    private void beatUnlessResting() {
+        skippedBeat = !skippedBeat && volume.server().slots().isPresent() && summaries.areAllResting();
+        if (!skippedBeat) {
+            beat();
+        }
+    }
+
     private void beat() {
         if (mayBeCluster()) {
             var _ = askCopies();
@@ -183,7 +193,7 @@ public final class ClusterWatch implements AutoCloseable {
         guarded(() -> departure.awaitOthers(() -> Threads.await(exchange(true), ANSWER_WITHIN)));
     }
 
-    /// Asks the server, the volume and, from a node without a slot, a slot. A slot has heard from the others within the last second.
+    /// Asks the server, the volume and, from a node without a slot, a slot. A slot has heard from the others within two seconds.
     public CompletableFuture<Void> refresh() {
         var asked = CompletableFuture.allOf(askCopies(), askMounts());
         return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, tiers.refresh())

@@ -82,7 +82,7 @@ public final class LocalMount {
             Consumer<FuseSession.End> onSessionEnd = _ -> made.thenAccept(LocalMount::sessionEnded);
             var session = saved.isPresent() ? FuseSession.resume(saved.get(), settings, registered.mount(), meters, onSessionEnd, volume.mountingCancelled)
                     : FuseSession.start(settings, registered.mount(), meters, onSessionEnd);
-            var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, volume.scrubState(), meters,
+            var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, session::requests, volume.scrubState(), meters,
                     volume.summaries.nodeId(), device -> volume.devices().remoteDisks().orElseThrow().link(device));
             session.onDamage(damage -> scrubber.suspect(damage.ino(), damage.offset()));
             var self = new LocalMount(mount, registered, session, scrubber, meters, before, onEnd);

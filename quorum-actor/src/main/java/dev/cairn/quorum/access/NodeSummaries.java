@@ -1,5 +1,6 @@
 package dev.cairn.quorum.access;
 
+import dev.cairn.proto.ConditionReport;
 import dev.cairn.proto.ExchangeSummaries;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SummariesExchanged;
@@ -14,7 +15,7 @@ import java.util.function.LongSupplier;
 ///
 /// A summary travels with its age and not with a time, so the machines' clocks need not agree.
 public final class NodeSummaries {
-    /// A node reports each second, and a summary passes at most two slots on its way.
+    /// A node reports each second, or a resting slot every other second, and a summary passes at most two slots on its way.
     private static final Duration STALE_AFTER = Duration.ofSeconds(5);
     /// The last node of each slot is kept for longer, so that a slot that is down has a name.
     private static final Duration FORGOTTEN_AFTER = Duration.ofHours(1);
@@ -72,6 +73,21 @@ public final class NodeSummaries {
     /// In the order of the nodes' names, each with its age now.
     public synchronized List<NodeSummary> all() {
         return entries.values().stream().map(this::aged).toList();
+    }
+
+    /// The conditions of this node's last summary; empty before the first one.
+    public synchronized Optional<List<ConditionReport>> ownConditions() {
+        return Optional.ofNullable(entries.get(nodeId)).map(own -> own.summary.getConditionsList());
+    }
+
+    /// Whether no running node has work or trouble, or is stopping.
+    public synchronized boolean areAllResting() {
+        return entries.containsKey(nodeId) && entries.values().stream().allMatch(entry -> isResting(entry.summary));
+    }
+
+    private static boolean isResting(NodeSummary node) {
+        return node.getStopped() || (node.getConditionsCount() == 0 && node.getWaitsCount() == 0 && !node.hasScrub()
+                && !node.getStopping() && node.getCommitRequest() == 0 && (node.getIdle() || node.getMountsCount() == 0));
     }
 
     /// The current summary of the slot that has answered last. A node without a slot sees the slots as that one does.

@@ -1,14 +1,20 @@
 package dev.cairn.quorum.journal;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.Threads;
 import dev.cairn.quorum.journal.SlotCore.Holding;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiConsumer;
+import java.util.stream.Collectors;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 
@@ -34,6 +40,10 @@ final class ClaimPoll implements AutoCloseable {
         }
     }
 
+    /// The majority of the last poll is asked first, and the others after this time. The lease has half a second to spare.
+    private static final Duration HEDGING_DELAY = Duration.ofMillis(100);
+
+    private final AtomicReference<CompletableFuture<Set<RaftPeerId>>> lastMajority = new AtomicReference<>(new CompletableFuture<>());
     private final Journal.Settings settings;
     private final SlotPeer peer;
     private final Map<QuorumSlot, ManagedChannel> channels = new HashMap<>();
@@ -43,17 +53,31 @@ final class ClaimPoll implements AutoCloseable {
         this.peer = peer;
     }
 
-    /// Does not wait. `confirmed` runs, perhaps several times, if the epoch was the stream's latest one when this was called.
+    /// Does not wait. `confirmed` runs if the epoch was the stream's latest one when this was called.
     void ask(List<QuorumSlot> voters, String persistenceId, long epoch, Runnable confirmed) {
         var answers = new ConcurrentHashMap<RaftPeerId, Holding>();
+        var majority = new CompletableFuture<Set<RaftPeerId>>();
+        var former = lastMajority.getAndSet(majority).getNow(Set.of());
         BiConsumer<QuorumSlot, Holding> heard = (slot, answer) -> {
             answers.put(RatisJournal.peerId(slot), answer);
-            if (peer.logWithoutLaterClaim(persistenceId, epoch).filter(own -> own.isConfirmedBy(answers)).isPresent()) {
+            if (peer.logWithoutLaterClaim(persistenceId, epoch).filter(own -> own.isConfirmedBy(answers)).isPresent()
+                    && majority.complete(Set.copyOf(answers.keySet()))) {
                 confirmed.run();
             }
         };
         heard.accept(settings.slot(), peer.holding());
-        for (var slot : voters) {
+        var byFirst = voters.stream()
+                .collect(Collectors.partitioningBy(slot -> former.isEmpty() || former.contains(RatisJournal.peerId(slot))));
+        send(byFirst.get(true), heard);
+        var _ = majority.copy().orTimeout(HEDGING_DELAY.toMillis(), TimeUnit.MILLISECONDS).whenComplete((_, late) -> {
+            if (late != null && !byFirst.get(false).isEmpty()) {
+                Threads.start("journal-poll", () -> send(byFirst.get(false), heard));
+            }
+        });
+    }
+
+    private void send(List<QuorumSlot> slots, BiConsumer<QuorumSlot, Holding> heard) {
+        for (var slot : slots) {
             if (slot.nr() != settings.self()) {
                 channel(slot).ifPresent(channel -> {
                     var _ = Survey.ask(channel, slot, settings.fsid()).thenAccept(answer ->

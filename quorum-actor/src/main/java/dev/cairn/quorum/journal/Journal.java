@@ -50,6 +50,8 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     private final Map<String, Long> claims = new ConcurrentHashMap<>();
     private final AtomicLong retaken = new AtomicLong();
     private final SlotTable labelled;
+    /// Making a table checks its addresses, and each commit and tick asks for it. Null before the first change.
+    private volatile SlotTable lastSlots;
 
     Journal(SlotTable labelled) {
         this.labelled = labelled;
@@ -132,7 +134,10 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     /// The slots that the volume has, as far as this one has heard.
     public SlotTable slots() {
         var changed = state().slots();
-        return changed.version() > labelled.version() ? changed.at(labelled.all()) : labelled;
+        if (changed.version() <= labelled.version()) return labelled;
+        var last = lastSlots;
+        if (last == null || last.version() != changed.version()) lastSlots = last = changed.at(labelled.all());
+        return last;
     }
 
     /// Those of them whose votes count at present.

@@ -42,6 +42,8 @@ import org.apache.pekko.cluster.InternalClusterAction;
 import org.apache.pekko.cluster.Member;
 import org.apache.pekko.cluster.MemberStatus;
 import org.apache.pekko.cluster.UniqueAddress;
+import org.apache.pekko.cluster.ddata.Replicator$Internal$DeltaPropagationTick$;
+import org.apache.pekko.cluster.ddata.Replicator$Internal$GossipTick$;
 import org.apache.pekko.cluster.sharding.ShardRegion.ClusterShardingStats;
 import org.apache.pekko.cluster.sharding.ShardRegion.CurrentShardRegionState;
 import org.apache.pekko.cluster.sharding.typed.GetClusterShardingStats;
@@ -67,6 +69,8 @@ import scala.Option;
 final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private static final Logger LOG = LoggerFactory.getLogger(SlotGuardian.class);
     private static final int GOSSIP_TICKS = 10;
+    /// The receptionist's replicator, which tells the other members where the server is.
+    private static final String LISTINGS = "/system/clusterReceptionist/replicator";
 
     sealed interface Command extends NoSerializationVerificationNeeded {}
 
@@ -221,6 +225,9 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
             var core = org.apache.pekko.cluster.Cluster.get(getContext().getSystem()).clusterCore();
             core.tell(InternalClusterAction.LeaderActionsTick$.MODULE$, null);
             core.tell(InternalClusterAction.GossipTick$.MODULE$, null);
+            var listings = Adapter.toClassic(getContext().getSystem()).actorSelection(LISTINGS);
+            listings.tell(Replicator$Internal$DeltaPropagationTick$.MODULE$, null);
+            listings.tell(Replicator$Internal$GossipTick$.MODULE$, null);
         }
     }
 
@@ -340,6 +347,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
 
     private Behavior<Command> listed(Listed listed) {
         listing = listed;
+        gossipTicks = GOSSIP_TICKS;
         return publish();
     }
 

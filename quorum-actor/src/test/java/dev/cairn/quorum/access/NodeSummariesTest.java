@@ -2,7 +2,9 @@ package dev.cairn.quorum.access;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.proto.ConditionReport;
 import dev.cairn.proto.ExchangeSummaries;
+import dev.cairn.proto.MountReport;
 import dev.cairn.proto.NodeSummary;
 import java.time.Duration;
 import java.util.List;
@@ -48,6 +50,20 @@ class NodeSummariesTest {
         }
         assertThat(slot0.all().getFirst().getAgeMillis()).isEqualTo(8_000);
         assertThat(NodeSummaries.isCurrent(slot1.all().getFirst())).isFalse();
+    }
+
+    @Test
+    void work_or_trouble_on_any_node_ends_the_rest() {
+        var idle = NodeSummary.newBuilder().addMounts(MountReport.getDefaultInstance()).setIdle(true).build();
+        for (var news : List.of(idle.toBuilder().setIdle(false), idle.toBuilder().setCommitRequest(1), idle.toBuilder().setStopping(true),
+                idle.toBuilder().addConditions(ConditionReport.getDefaultInstance()))) {
+            guest.publish(idle.toBuilder());
+            exchange(guest, slot0, false);
+            assertThat(slot0.areAllResting()).isTrue();
+            guest.publish(news);
+            exchange(guest, slot0, false);
+            assertThat(slot0.areAllResting()).as("%s", news).isFalse();
+        }
     }
 
     @Test

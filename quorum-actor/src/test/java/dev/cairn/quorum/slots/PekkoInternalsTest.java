@@ -36,6 +36,7 @@ class PekkoInternalsTest {
             pekko.cluster {
               gossip-interval = 1h
               leader-actions-interval = 1h
+              typed.receptionist.distributed-data.gossip-interval = 1h
               failure-detector.acceptable-heartbeat-pause = 1h
               sharded-daemon-process.keep-alive-interval = 1h
             }""";
