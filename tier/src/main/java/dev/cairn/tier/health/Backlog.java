@@ -23,6 +23,8 @@ import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
 import java.util.stream.LongStream;
 import org.jspecify.annotations.NullMarked;
 
@@ -43,6 +45,9 @@ public final class Backlog {
     /// When work was first seen after agents had caught up at `caughtUpSeconds`.
     private long waitingSeconds = NONE;
     private long caughtUpSeconds;
+    /// By the time of a cut, since when its work had been due. An agent that has just started cannot know that, and gives its batch
+    /// a later time.
+    private final NavigableMap<Long, Long> dueBeforeCut = new TreeMap<>();
 
     public Backlog(Tier tier) {
         this.tier = tier;
@@ -52,7 +57,7 @@ public final class Backlog {
         var terms = Terms.read(view);
         long limit = Terms.lagLimitSeconds(terms);
         // Changes move from the feed to the batches, so this order misses none.
-        long due = Math.min(dueInFeed(view, terms, nowSeconds), dueInBatches(view));
+        long due = Math.min(dueInFeed(view, terms, nowSeconds), backdated(dueInBatches(view)));
         var history = view.read("history", HistoryPass.newBuilder());
         long verified = view.read("verified", VerifyPass.newBuilder()).getFinishedSec();
         long unverified = nowSeconds - (verified != 0 ? verified : view.createdSeconds(Batches.PLACE));
@@ -82,6 +87,10 @@ public final class Backlog {
     private long dueInFeed(TierView view, TierTerms terms, long nowSeconds) throws IOException {
         var cursor = view.read(Batches.PLACE, SharedOut.newBuilder()).build();
         if (cursor.getCaughtUpSec() != caughtUpSeconds || (caughtUpSeconds == 0 && cursor.getNextBatch() != 0)) {
+            if (cursor.getCaughtUpSec() != 0 && waitingSeconds < nowSeconds - terms.getMaxDelaySec()) {
+                long cutSeconds = Math.min(cursor.getCaughtUpSec(), nowSeconds + Batches.AGAIN_AFTER.toSeconds());
+                dueBeforeCut.putIfAbsent(cutSeconds, waitingSeconds + terms.getMaxDelaySec());
+            }
             // Agents of earlier versions do not say when they catch up.
             caughtUpSeconds = cursor.getCaughtUpSec();
             waitingSeconds = NONE;
@@ -123,6 +132,12 @@ public final class Backlog {
             rows += Math.max(1, reply.getRowsCount());
         }
         return nowSeconds;
+    }
+
+    /// The work of a cut is done once no batch is as old as the cut.
+    private long backdated(long dueSeconds) {
+        dueBeforeCut.headMap(dueSeconds).clear();
+        return dueBeforeCut.values().stream().reduce(dueSeconds, Math::min);
     }
 
     private long dueInBatches(TierView view) throws IOException {

@@ -116,6 +116,23 @@ class BacklogTest {
     }
 
     @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void an_agent_that_starts_during_an_outage_does_not_end_the_alarm(boolean isAway) throws IOException {
+        a_stopped_agent_shows_even_if_the_only_change_is_always_new();
+        store.away = isAway;
+        store.refused = "packs/";
+        for (int restart = 0; restart < 3; restart++) {
+            start("", false);
+            copyAfter(1);
+            assertThat(findingsAfter(Batches.AGAIN_AFTER)).containsExactly(TierFinding.BEHIND);
+        }
+        store.away = false;
+        store.refused = "nothing";
+        copyAfter(1);
+        assertThat(findingsAfter(Duration.ZERO)).isEmpty();
+    }
+
+    @ParameterizedTest
     @EnumSource(names = {"COPY", "POINT"})
     void a_busy_file_is_unprotected_until_the_catalogue_has_its_copy(Schedule.Job uploader) throws IOException {
         start("history.keep = 3 days", false);
