@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.proto.WriteNotes;
 import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.Core;
+import dev.cairn.tier.KeepFile;
+import dev.cairn.tier.KeepRules;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
@@ -69,7 +71,6 @@ final class History implements ModelVolume.Judge {
     }
 
     private static final int STEPS = 2500;
-    private static final Duration SETTLING_STEP = Duration.ofDays(8);
     private static final String GUEST = BucketUsers.key("2");
 
     /// What the actor does for a core.
@@ -479,8 +480,7 @@ final class History implements ModelVolume.Judge {
     private void requireNoExpiredLines(ModelStore store) throws IOException {
         try (var tree = CatalogueTree.ofVersions(Catalogue.SCRATCH).load(store.reader(), (_, _) -> {},
                 Catalogue.Unreadable.FAIL)) {
-            // The last step looks like a jump of the clock, which does not count for expiry yet.
-            long bound = millis - SETTLING_STEP.toMillis() - policy.history().keep().multipliedBy(2).plusDays(1).toMillis();
+            long bound = millis - policy.history().keep().multipliedBy(2).plusDays(1).toMillis();
             assertThat(tree.timelines(bound)).as("lines that have expired").allMatch(timeline -> timeline.expiredMillis() > bound);
         }
     }
@@ -511,6 +511,13 @@ final class History implements ModelVolume.Judge {
                 .allMatch(block -> volume.tiers().stream().anyMatch(tier -> hasSoundCopy(tier, file, block.releasedVersion())));
     }
 
+    /// A step of days would count for expiry only a week later. The operator vouches for the last one, as `tier confirm --clock` does.
+    private void confirmClock() throws IOException {
+        for (var state : volume.states.values()) {
+            new KeepFile(state).update(keep -> KeepRules.confirmClock(keep, volume.nowSeconds()), false);
+        }
+    }
+
     private void settle() throws IOException {
         faults = false;
         guests.clear();
@@ -523,7 +530,10 @@ final class History implements ModelVolume.Judge {
         }
         policy("release.after = never, verify { every = 1 day, read = 100% }");
         for (int week = 0; week < 4; week++) {
-            pass(SETTLING_STEP);
+            pass(Duration.ofDays(8));
+            if (week == 3) {
+                confirmClock();
+            }
             for (int i = 0; i < 8; i++) {
                 for (int runs = 0; runOne(); runs++) {
                     assertThat(runs).as("turns without rest").isLessThan(10_000);
