@@ -31,6 +31,7 @@ public final class HeldFile implements AutoCloseable {
     private static final int TYPE = 0170000;
     private static final int AT_SYMLINK_FOLLOW = 0x400;
     private static final int O_CREAT = 0100;
+    private static final int ECANCELED = 125;
     private static final MethodHandle LINKAT = Binding.call("linkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_INT);
     private static final MethodHandle CHOWN = Binding.call("chown", JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
     private static final MethodHandle UTIMENSAT = Binding.call("utimensat", JAVA_INT, JAVA_INT, ADDRESS, ADDRESS, JAVA_INT);
@@ -129,7 +130,7 @@ public final class HeldFile implements AutoCloseable {
     }
 
     public void setOwner(int uid, int gid) throws IOException {
-        Binding.runOrThrow("chown", (errno, arena) -> (int) CHOWN.invokeExact(errno, cPath(arena), uid, gid));
+        change("chown", (errno, arena) -> (int) CHOWN.invokeExact(errno, cPath(arena), uid, gid));
     }
 
     public void setMode(int mode) throws IOException {
@@ -137,7 +138,7 @@ public final class HeldFile implements AutoCloseable {
     }
 
     public void setTimes(Instant atime, Instant mtime) throws IOException {
-        Binding.runOrThrow("utimensat", (errno, arena) -> (int) UTIMENSAT.invokeExact(errno, Libc.AT_FDCWD, cPath(arena),
+        change("utimensat", (errno, arena) -> (int) UTIMENSAT.invokeExact(errno, Libc.AT_FDCWD, cPath(arena),
                 arena.allocateFrom(JAVA_LONG, atime.getEpochSecond(), atime.getNano(), mtime.getEpochSecond(), mtime.getNano()), 0));
     }
 
@@ -155,7 +156,7 @@ public final class HeldFile implements AutoCloseable {
 
     /// @param value null removes the attribute
     public void setXattr(String name, @Nullable ByteBuffer value) throws IOException {
-        Binding.runOrThrow("xattr " + name, (errno, arena) -> {
+        change("xattr " + name, (errno, arena) -> {
             var cName = TreeCalls.string(arena, FileNames.bytes(name));
             if (value == null) {
                 return (int) REMOVEXATTR.invokeExact(errno, cPath(arena), cName);
@@ -163,6 +164,13 @@ public final class HeldFile implements AutoCloseable {
             var bytes = arena.allocate(value.remaining()).copyFrom(MemorySegment.ofBuffer(value));
             return (int) SETXATTR.invokeExact(errno, cPath(arena), cName, bytes, bytes.byteSize(), 0);
         });
+    }
+
+    private static void change(String name, Binding.Call call) throws IOException {
+        int answer = Binding.run(name, call);
+        if (answer < 0) {
+            throw new IOException(name + ": " + reason(-answer));
+        }
     }
 
     private MemorySegment cPath(Arena arena) {
@@ -181,6 +189,7 @@ public final class HeldFile implements AutoCloseable {
         return switch (errno) {
             case Libc.EDQUOT -> "the quota of its user, group or project is used up (EDQUOT)";
             case Libc.ENOSPC -> "the volume is full (ENOSPC)";
+            case ECANCELED -> "another program has changed it meanwhile: look at it, and run the command again (ECANCELED)";
             default -> Libc.reason(errno);
         };
     }

@@ -1,6 +1,7 @@
 package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Inode;
@@ -8,15 +9,24 @@ import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
+import dev.cairn.maintenance.repair.ScratchFile;
+import dev.cairn.maintenance.restore.RestoreExecutor;
+import dev.cairn.maintenance.restore.RestorePlan;
+import dev.cairn.maintenance.restore.RestorePlanner;
 import dev.cairn.proto.AdminRequest;
-import dev.cairn.proto.GuardRemoval;
+import dev.cairn.proto.RestoreGuard;
+import dev.cairn.proto.RestoreStep;
+import dev.cairn.tier.store.Catalogue;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -101,12 +111,73 @@ class SnapshotRestoreTest extends OnTwoMounts {
         assertThat(b.resolve("quiet")).hasContent("old");
     }
 
+    @Test
+    void the_volume_itself_refuses_attributes_for_what_somebody_else_has_changed() throws IOException {
+        Files.writeString(a.resolve("file"), "old");
+        Files.createDirectory(a.resolve("dir"));
+        int fd = Libc.open(a.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        try {
+            for (var change : List.of("echo new >> file", "touch file", "chown 5 file", "chmod 700 dir", "setfattr -n user.x -v 2 dir")) {
+                try (var file = HeldFile.open(a.resolve(change.substring(change.lastIndexOf(' ') + 1)))) {
+                    var guard = RestoreGuard.newBuilder().setOfAttributes(true).setIno(file.status().ino());
+                    assertThat(AdminIoctl.call(fd, a, AdminRequest.newBuilder().setRestoreGuard(guard).build()).getErrno()).isZero();
+                    file.setMode(0750);
+                    Files.createTempFile(b.resolve("dir"), "", "");
+                    file.setXattr("user.x", ByteBuffer.allocate(1));
+                    onOtherMount(change);
+                    assertThatIOException().as(change).isThrownBy(() -> file.setMode(0777)).withMessageContaining("has changed it");
+                    assertThatIOException().as(change).isThrownBy(() -> file.setXattr("user.x", null));
+                    assertThat(file.currentStatus().mode() & 7).isZero();
+                }
+            }
+        } finally {
+            Libc.close(fd);
+        }
+    }
+
+    @Test
+    void a_directory_stays_closed_over_what_has_changed_since_the_plan() throws IOException {
+        onOtherMount("umask 022; mkdir -p t/{arrived,edited,spared,quiet}/sub; echo old > t/edited/sub/f");
+        cairn(a, "snapshot", "create", "good").orFail();
+        onOtherMount("umask 022; chmod 700 t/*; touch t/{spared,quiet}/sub/f");
+        var scope = new RestorePlan.Scope(a.resolve(".snapshots/good"), a, List.of(Path.of("t")), true, false);
+        var failed = new ArrayList<Path>();
+        try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch)) {
+            new RestorePlanner(plan, true, () -> {}).plan();
+            cairn(a, "snapshot", "create", "undo").orFail();
+            onOtherMount("umask 022; echo secret | tee t/{arrived,edited,spared}/sub/f");
+            new RestoreExecutor(plan, 2, new Failures(failed)).run(a);
+        }
+        assertThat(onOtherMount("stat -c %a t/{arrived,edited,spared,quiet}").lines()).containsExactly("700", "700", "700", "755");
+        assertThat(failed).contains(a.resolve("t/arrived"), a.resolve("t/edited"), a.resolve("t/spared"));
+    }
+
+    private record Failures(List<Path> paths) implements RestoreExecutor.Listener {
+        @Override
+        public void done(RestoreStep step) {}
+
+        @Override
+        public void copied(long bytes) {}
+
+        @Override
+        public void lacksRights(Path path) {}
+
+        @Override
+        public void failed(Path path, String why) {
+            paths.add(path);
+        }
+    }
+
+    private String onOtherMount(String script) {
+        return TestVolume.run(Duration.ofMinutes(1), Map.of(), "env", "-C", b.toString(), "bash", "-euc", script).orFail().out();
+    }
+
     private Path guard(int fd, String name) throws IOException {
         try (var file = HeldFile.open(a.resolve(name))) {
             var ctime = file.status().ctime().toInstant();
-            var guard = GuardRemoval.newBuilder().setDir(Inode.ROOT_INO).setName(ByteString.copyFromUtf8(name)).setIno(file.status().ino())
+            var guard = RestoreGuard.newBuilder().setDir(Inode.ROOT_INO).setName(ByteString.copyFromUtf8(name)).setIno(file.status().ino())
                     .setCtimeSec(ctime.getEpochSecond()).setCtimeNsec(ctime.getNano()).setSnapshotNr(1);
-            assertThat(AdminIoctl.call(fd, a, AdminRequest.newBuilder().setGuardRemoval(guard).build()).getErrno()).isZero();
+            assertThat(AdminIoctl.call(fd, a, AdminRequest.newBuilder().setRestoreGuard(guard).build()).getErrno()).isZero();
         }
         return a.resolve(name);
     }

@@ -192,7 +192,7 @@ def team():
     sh('cd t; echo today | tee mine thesis salaries work/draft >work/results; chmod 644 work')
     before = walk(mount)
     plan = cairn('snapshot', 'restore', '--dry-run', '--delete', 'good', 't', user=True, code=1)
-    for line in 't/salaries\towner 1234:88 to 1234:1234, mode 640 to 600', 't/work\tmode 644 to 755', 't/thesis cannot be restored':
+    for line in 't/salaries\towner 1234:88 to 1234:1234, mode 640 to 600', 't/work\tmode 644 to 744', 't/thesis cannot be restored':
         assert line in plan, plan
     said = cairn('snapshot', 'restore', '--delete', 'good', 't', user=True, code=1)
     after = walk(other)
@@ -216,12 +216,29 @@ def team():
     sh('chmod 600 v1/conf/secret')
     cairn('snapshot', 'restore', 'good', 'v1')
 
+    sh('chmod 700 v1; chmod 644 v1/conf/secret')
+    with open(other + '/v1/conf/secret', 'a'):
+        assert 'more users reach it' in cairn('snapshot', 'restore', '--delete', 'good', 'v1', code=1)
+    same(os.stat('v1').st_mode, 0o40700)
+    sh('chmod 755 v1; mkdir -m 700 v1/closed; mv v1/conf v1/closed')
+    with open(other + '/v1/closed/conf/secret', 'a'):
+        cairn('snapshot', 'restore', '--delete', 'good', 'v1', code=1)
+    same((os.listdir('v1/conf'), os.listdir('v1/closed/conf')), ([], ['secret']))
+
 
 def accidents():
     sh("""mkdir -p t/{photos,misc} home app v1/conf v2/conf; mkdir -m 700 private; ln -s v1 current; mknod -m 666 t/null c 1 3
           head -c 140M /dev/zero >t/photos/large; echo good | tee t/photos/{a,b} home/{1..6} app/db >private/f; chown 5 home/*""")
     cairn('snapshot', 'create', 'good', mount)
     large = os.stat('t/photos/large').st_ino
+    for then, now, path in ('t/photos', 'v2/pictures', 't'), ('t/photos', 'pictures', 't/photos'), ('t', 'v2/t', 't/photos/large'):
+        os.rename(then, now)
+        said = cairn('snapshot', 'restore', 'good', path)
+        assert 'moved 1; copied 0' in said, said
+        same(os.stat('t/photos/large').st_ino, large)
+        undo(said)
+        same((os.path.exists(then), os.stat('t/photos/large'.replace(then, now, 1)).st_ino), (False, large))
+        os.rename(now, then)
     sh('mv t/photos t/misc; mv t/misc/photos/a t; echo junk >t/misc/photos/b; rm t/null')
     assert f"mv -nT {mount}/t/misc/photos {mount}/t/photos" in cairn('snapshot', 'restore', 'good', 't/photos', code=1)
     for options in ['--delete'], []:

@@ -5,7 +5,7 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.values.Time;
-import dev.cairn.proto.GuardRemoval;
+import dev.cairn.proto.RestoreGuard;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.ReadTx;
@@ -23,12 +23,12 @@ public final class GuardedRemoval {
 
     private GuardedRemoval() {}
 
-    public static @Nullable Inode held(ReadTx snapshot, GuardRemoval guard) {
+    public static @Nullable Inode held(ReadTx snapshot, RestoreGuard guard) {
         return Inodes.loadOrNull(snapshot, guard.getIno());
     }
 
     /// Takes the one lock that a rename within the directory needs beyond those of [#require].
-    public static void lockSource(Tx tx, GuardRemoval guard, byte[] name) {
+    public static void lockSource(Tx tx, RestoreGuard guard, byte[] name) {
         var source = Directories.find(tx, guard.getDir(), name);
         if (source != null) {
             tx.lockInode(source.ino(), LockMode.WRITE);
@@ -38,7 +38,7 @@ public final class GuardedRemoval {
     /// Locks the name and its inode, and fails with ECANCELED if either has changed.
     ///
     /// @param held the inode in the guard's snapshot
-    public static Inode require(Tx tx, GuardRemoval guard, @Nullable Inode held) {
+    public static Inode require(Tx tx, RestoreGuard guard, @Nullable Inode held) {
         Inodes.lockBoth(tx, guard.getDir(), guard.getIno(), LockMode.WRITE);
         var entry = Directories.find(tx, guard.getDir(), guard.getName().toByteArray());
         if (entry == null || entry.ino() != guard.getIno()) {

@@ -6,6 +6,7 @@ import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.data.OfflineContents;
 import dev.cairn.filesystem.values.Time;
+import dev.cairn.fuse.calls.AttributeGuard;
 import dev.cairn.fuse.calls.RemovalGuard;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.proto.AdminReply;
@@ -29,10 +30,13 @@ final class AdminRestores {
         reply.setSnapshotsChanged(call.request.calls.client.snapshots.change(change));
     }
 
-    static void guardRemoval(AdminCall call, AdminReply.Builder reply) {
+    static void setGuard(AdminCall call, AdminReply.Builder reply) {
         var buffer = call.request.buffer;
-        var guard = call.asked.getGuardRemoval().toBuilder().setUid(buffer.uid()).setPid(buffer.pid()).build();
-        if (!call.request.calls.handles.setGuard(buffer.argU64(FuseProtocol.IOCTL_HANDLE), guard)) {
+        var guard = call.asked.getRestoreGuard().toBuilder().setUid(buffer.uid()).setPid(buffer.pid());
+        if (guard.getOfAttributes()) {
+            guard.setChecksum(call.read(OperationKind.GETATTR, tx -> AttributeGuard.checksum(tx, guard.getIno())));
+        }
+        if (!call.request.calls.handles.setGuard(buffer.argU64(FuseProtocol.IOCTL_HANDLE), guard.build())) {
             throw Errno.ENOTDIR.failure();
         }
     }

@@ -73,7 +73,7 @@ final class AdminTable {
                     reply.setSnapshots(call.request.calls.client.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest())));
             case CHANGE_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminRestores::changeSnapshots);
             case RESTORE_OFFLINE -> new Row(SNAPSHOTS, ANYONE, AdminRestores::restoreOffline);
-            case GUARD_REMOVAL -> new Row(QUESTION, ANYONE, AdminRestores::guardRemoval);
+            case RESTORE_GUARD -> new Row(QUESTION, ANYONE, AdminRestores::setGuard);
             case FIND_WRITERS -> new Row(QUESTION, ANYONE, AdminRestores::findWriters);
             case DIFF_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminScans::diffSnapshots);
             case SEARCH_SNAPSHOTS -> new Row(SNAPSHOTS, OPERATOR, AdminScans::searchSnapshots);

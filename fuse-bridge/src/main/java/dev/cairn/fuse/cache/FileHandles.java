@@ -1,7 +1,7 @@
 package dev.cairn.fuse.cache;
 
 import dev.cairn.fuse.wire.FuseProtocol;
-import dev.cairn.proto.GuardRemoval;
+import dev.cairn.proto.RestoreGuard;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Errno;
 import java.time.Duration;
@@ -71,7 +71,7 @@ public final class FileHandles {
     private final Map<Long, Long> directories = new ConcurrentHashMap<>();
     private final Map<Long, OpenFile> files = new ConcurrentHashMap<>();
     /// By the handle of a directory.
-    private final Map<Long, GuardRemoval> guards = new ConcurrentHashMap<>();
+    private final Map<Long, RestoreGuard> guards = new ConcurrentHashMap<>();
 
     public FileHandles(KnownInodes known, InodeUsers users) {
         this.users = users;
@@ -97,13 +97,17 @@ public final class FileHandles {
     }
 
     /// Returns false unless the handle is that of a directory.
-    public boolean setGuard(long handle, GuardRemoval guard) {
+    public boolean setGuard(long handle, RestoreGuard guard) {
         if (!directories.containsKey(handle)) return false;
         guards.put(handle, guard);
         return true;
     }
 
-    public Iterable<GuardRemoval> guards() {
+    public void replaceGuard(RestoreGuard old, RestoreGuard next) {
+        guards.keySet().forEach(handle -> guards.replace(handle, old, next));
+    }
+
+    public Iterable<RestoreGuard> guards() {
         return guards.values();
     }
 

@@ -36,6 +36,8 @@ final class PlainCall implements Call {
     private final long truncatedSizeMax;
     /// Null unless a restore removes a name.
     private final RemovalGuard guard;
+    /// Null unless a restore sets attributes.
+    private final AttributeGuard attributeGuard;
     // What the last attempt has done.
     private Outcome outcome;
     private Time now;
@@ -68,6 +70,7 @@ final class PlainCall implements Call {
         buffer = request.buffer;
         kind = kindOf(buffer);
         guard = RemovalGuard.of(request);
+        attributeGuard = AttributeGuard.of(request);
         boolean hasHandle = kind == OperationKind.TRUNCATE && buffer.has(SETATTR_BYTES) && (buffer.argU32(SETATTR_VALID) & FATTR_FH) != 0;
         var file = hasHandle ? calls.handles.get(buffer.argU64(SETATTR_HANDLE)) : null;
         truncatedSizeMax = file == null ? Long.MAX_VALUE : file.takeFailedEnd();
@@ -220,6 +223,7 @@ final class PlainCall implements Call {
         // what has changed since, must find it.
         now = Time.now();
         if (guard != null) guard.admit(tx, now);
+        if (attributeGuard != null) attributeGuard.admit(tx);
         switch (buffer.opcode()) {
             case SETATTR -> setattr(tx);
             case SYMLINK -> {
@@ -263,6 +267,7 @@ final class PlainCall implements Call {
             case IOCTL -> Ioctls.setProject(buffer, tx);
             default -> throw new IllegalStateException("opcode " + buffer.opcode() + " has a kind but no call");
         }
+        if (attributeGuard != null) attributeGuard.changed(tx);
         nameless = Durability.isOfXattrs(buffer.opcode()) && Attributes.get(tx, node).nlink == 0;
         return outcome;
     }
@@ -408,6 +413,7 @@ final class PlainCall implements Call {
 
     private void done() {
         counted = !absent;
+        if (attributeGuard != null) attributeGuard.done();
         if (buffer.opcode() == LOOKUP && !absent) calls.handles.users.touch(buffer.given().getLong(0));
         for (int i = 0; i < buffer.given().size(); i++) calls.known.given(buffer.given().getLong(i), buffer.sizeGiven(i), created);
         switch (buffer.opcode()) {

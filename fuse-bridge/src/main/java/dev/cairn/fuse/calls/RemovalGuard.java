@@ -6,7 +6,7 @@ import dev.cairn.filesystem.names.GuardedRemoval;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.proto.FindUsers;
-import dev.cairn.proto.GuardRemoval;
+import dev.cairn.proto.RestoreGuard;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.UsersFound;
 import dev.cairn.transaction.Errno;
@@ -32,12 +32,12 @@ public final class RemovalGuard {
     private static final int TRIES_MAX = 5;
 
     private final Request request;
-    private final GuardRemoval guard;
+    private final RestoreGuard guard;
     private final byte[] sourceName;
     private @Nullable Inode held;
     private long askingRid;
 
-    private RemovalGuard(Request request, GuardRemoval guard, byte[] sourceName) {
+    private RemovalGuard(Request request, RestoreGuard guard, byte[] sourceName) {
         this.request = request;
         this.guard = guard;
         this.sourceName = sourceName;

@@ -35,6 +35,10 @@ final class FileAttributes {
             return uid == file.status().uid() && gid == file.status().gid();
         }
 
+        boolean hasAclOf(Values other) {
+            return Objects.equals(xattrs.get(ACL + "access"), other.xattrs.get(ACL + "access"));
+        }
+
         @Nullable Integer inheritedGid() {
             return (mode & Inode.S_ISGID) != 0 ? gid : null;
         }
@@ -50,6 +54,14 @@ final class FileAttributes {
 
     static @Nullable Integer inheritedGid(HeldFile dir) {
         return (dir.status().mode() & Inode.S_ISGID) != 0 ? dir.status().gid() : null;
+    }
+
+    static boolean isPrivate(HeldFile file) {
+        return (file.status().mode() & 077) == 0;
+    }
+
+    boolean admitsAll(HeldFile dir) throws IOException {
+        return (dir.status().mode() & 055) == 055 && !of(dir).xattrs.containsKey(ACL + "access");
     }
 
     boolean mayChange(HeldFile file) {
@@ -74,9 +86,25 @@ final class FileAttributes {
     boolean wouldAdmitMore(HeldFile saved, HeldFile dir) throws IOException {
         var now = of(dir);
         var wanted = wanted(saved, dir);
-        boolean changesAcl = !Objects.equals(now.xattrs.get(ACL + "access"), wanted.xattrs.get(ACL + "access"));
         return Credentials.admitsMore(wanted.mode, wanted.uid, wanted.gid, now.mode, now.uid, now.gid)
-                || (changesAcl && (wanted.mode & 011) != 0);
+                || (!now.hasAclOf(wanted) && (wanted.mode & 011) != 0);
+    }
+
+    /// While a directory has files of both times, it admits only those whom both times admit. If no mode can express that, the
+    /// directory is private to the caller, like a new one.
+    Values restricted(HeldFile saved, HeldFile dir) throws IOException {
+        var now = of(dir);
+        var wanted = wanted(saved, dir);
+        int common = wanted.hasOwnersOf(dir) && now.hasAclOf(wanted) ? now.mode : 0;
+        return new Values(wanted.uid == now.uid ? now.uid : uid, wanted.gid, wanted.mode & (common | ~077), now.xattrs);
+    }
+
+    void restrict(HeldFile saved, HeldFile dir) throws IOException {
+        var restricted = restricted(saved, dir);
+        dir.setMode(restricted.mode);
+        if (!restricted.hasOwnersOf(dir)) {
+            dir.setOwner(restricted.uid, restricted.gid);
+        }
     }
 
     /// Leaves out the times.
@@ -155,7 +183,11 @@ final class FileAttributes {
             int needed = file.isDirectory() ? OWNER_ALL : OWNER_READ_WRITE;
             if ((mode & needed) != needed) {
                 file.setMode(mode | needed);
-                return () -> file.setMode(mode);
+                return () -> {
+                    if (file.currentStatus().mode() == (mode | needed)) {
+                        file.setMode(mode);
+                    }
+                };
             }
         }
         return () -> {};

@@ -73,6 +73,20 @@ final class FileLocations implements AutoCloseable {
         return fromRoot(id).stream().map(Location::name).reduce(top, Path::resolve);
     }
 
+    /// Opens a path below the root, and remembers the way to it.
+    HeldFile find(Path relative) throws IOException {
+        var file = open(root.status().ino());
+        for (var name : relative.toString().isEmpty() ? List.<Path>of() : relative) {
+            try (var dir = file; var child = dir.isDirectory() ? dir.child(name) : null) {
+                if (child == null || child.mountId() != dir.mountId()) {
+                    throw new IOException(FileNames.text(relative) + " is missing or below another mount: restore or unmount that first");
+                }
+                file = open(dir, of(put(dir.status().ino(), name, child)));
+            }
+        }
+        return file;
+    }
+
     HeldFile open(long id) throws IOException {
         var way = fromRoot(id);
         var file = HeldFile.open(root.path().resolve("."));

@@ -7,7 +7,7 @@ import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.proto.AdminRequest;
-import dev.cairn.proto.GuardRemoval;
+import dev.cairn.proto.RestoreGuard;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -28,14 +28,14 @@ public record GuardedReplacement(Path target, HeldFile.Status planned) {
         var name = target.getFileName();
         try (var dir = HeldFile.open(target.resolveSibling("."))) {
             var ctime = planned.ctime().toInstant();
-            var guard = GuardRemoval.newBuilder().setDir(dir.status().ino()).setName(ByteString.copyFrom(FileNames.bytes(name)))
+            var guard = RestoreGuard.newBuilder().setDir(dir.status().ino()).setName(ByteString.copyFrom(FileNames.bytes(name)))
                     .setIno(planned.ino()).setCtimeSec(ctime.getEpochSecond()).setCtimeNsec(ctime.getNano()).setSnapshotNr(undoNr);
             // A guard holds only for a rename within one directory.
             var temporary = dir.path().resolve(EntryNames.newTemporary(name));
             int fd = Libc.open(FileNames.text(dir.path()), Libc.O_RDONLY | Libc.O_CLOEXEC);
             RestoreExecutor.require(fd);
             try {
-                FileContents.require(AdminIoctl.call(fd, target, AdminRequest.newBuilder().setGuardRemoval(guard).build()));
+                FileContents.require(AdminIoctl.call(fd, target, AdminRequest.newBuilder().setRestoreGuard(guard).build()));
                 TreeCalls.moveToNewName(source, temporary);
                 RestoreExecutor.require(TreeCalls.rename(temporary, dir.path().resolve(name), true));
             } finally {

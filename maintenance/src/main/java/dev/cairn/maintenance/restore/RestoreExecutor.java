@@ -8,12 +8,13 @@ import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.proto.AdminRequest;
-import dev.cairn.proto.GuardRemoval;
+import dev.cairn.proto.RestoreGuard;
 import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.items.Key;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -24,8 +25,9 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
-/// Carries out a plan. A name is made only where there is none, and removed only under a [GuardRemoval], which the volume checks in the
-/// same operation. A guard belongs to a thread of the kernel, so this must not run on a virtual one.
+/// Carries out a plan. A name is made only where there is none, and names are removed and attributes set only under a
+/// [RestoreGuard], which the volume checks in the same operation. A guard belongs to a thread of the kernel, so this must not run on a
+/// virtual one.
 @NullMarked
 public final class RestoreExecutor {
     static final String OPEN = "a program has it open for writing: stop the program, and run the restore again";
@@ -55,6 +57,8 @@ public final class RestoreExecutor {
     private final SortedStore leftAlone;
     /// By inode, the ctime that an earlier step has given it.
     private final SortedStore ownCtimes;
+    /// By directory, the hash of its attributes since an earlier step has restricted it.
+    private final SortedStore ownHashes;
     private int guardFd;
     private boolean hasFailed;
 
@@ -66,6 +70,7 @@ public final class RestoreExecutor {
         attributes = plan.attributes;
         leftAlone = plan.scratch.get();
         ownCtimes = plan.scratch.get();
+        ownHashes = plan.scratch.get();
     }
 
     /// @param readable any live directory that the caller can open
@@ -212,9 +217,8 @@ public final class RestoreExecutor {
     private void remove(RestoreStep step, HeldFile dir, @Nullable Path replacement) throws IOException {
         try (var live = asPlanned(step, dir)) {
             var ctime = plannedCtime(step);
-            var guard = GuardRemoval.newBuilder().setDir(dir.status().ino()).setName(step.getName()).setIno(step.getIno())
-                    .setCtimeSec(ctime.getEpochSecond()).setCtimeNsec(ctime.getNano()).setSnapshotNr(undoNr);
-            FileContents.require(AdminIoctl.call(guardFd, plan.scope.root(), AdminRequest.newBuilder().setGuardRemoval(guard).build()));
+            guard(RestoreGuard.newBuilder().setDir(dir.status().ino()).setName(step.getName()).setIno(step.getIno())
+                    .setCtimeSec(ctime.getEpochSecond()).setCtimeNsec(ctime.getNano()).setSnapshotNr(undoNr));
             var path = dir.path().resolve(RestorePlan.name(step));
             require(replacement == null ? TreeCalls.remove(path, live.isDirectory())
                     : TreeCalls.rename(dir.path().resolve(replacement), path, true));
@@ -222,6 +226,11 @@ public final class RestoreExecutor {
                 noteOwnChange(live, live.status());
             }
         }
+    }
+
+    private void guard(RestoreGuard.Builder guard) throws IOException {
+        var reply = AdminIoctl.call(guardFd, plan.scope.root(), AdminRequest.newBuilder().setRestoreGuard(guard).build());
+        require(-reply.getErrno());
     }
 
     private HeldFile asPlanned(RestoreStep step, HeldFile dir) throws IOException {
@@ -235,8 +244,13 @@ public final class RestoreExecutor {
     }
 
     private boolean isAsPlanned(RestoreStep step, HeldFile live) throws IOException {
-        return live.status().ino() == step.getIno() && (live.isDirectory() ? attributes.hash(live) == step.getAttributesHash()
+        return live.status().ino() == step.getIno() && (live.isDirectory() ? attributes.hash(live) == plannedHash(step)
                 : live.status().ctime().toInstant().equals(plannedCtime(step)));
+    }
+
+    private int plannedHash(RestoreStep step) {
+        byte[] own = ownHashes.get(Keys.inode(step.getIno()));
+        return own == null ? step.getAttributesHash() : ByteBuffer.wrap(own).getInt();
     }
 
     private Instant plannedCtime(RestoreStep step) {
@@ -253,10 +267,22 @@ public final class RestoreExecutor {
         }
     }
 
+    /// The guard comes before the comparison with the plan, so no change can fall between the two.
     private void update(RestoreStep step) throws IOException {
+        guard(RestoreGuard.newBuilder().setOfAttributes(true).setIno(step.getIno()));
         try (var saved = saved(step); var live = asPlanned(step, plan.live.enter(step.getDir()))) {
-            attributes.apply(saved, live);
-            noteOwnChange(live, saved.status());
+            if (step.getOpens() && step.getAction() == Action.UPDATE) {
+                attributes.restrict(saved, live);
+                try (var restricted = plan.live.open(step.getIno())) {
+                    var hash = ByteBuffer.allocate(Integer.BYTES).putInt(attributes.hash(restricted));
+                    ownHashes.put(Keys.inode(step.getIno()), hash.array());
+                }
+            } else {
+                attributes.apply(saved, live);
+                noteOwnChange(live, saved.status());
+            }
+        } finally {
+            guard(RestoreGuard.newBuilder());
         }
     }
 
@@ -276,7 +302,7 @@ public final class RestoreExecutor {
         }
     }
 
-    /// A new directory stays private until it is complete.
+    /// A new directory stays private until it is complete, and an existing one admits more users only then.
     private void finish(RestoreStep step) throws IOException {
         if (isLeftAlone(step.getDir(), RestorePlan.name(step))) {
             return;
@@ -292,6 +318,13 @@ public final class RestoreExecutor {
             }
             if (step.getIno() == 0) {
                 attributes.apply(saved, dir);
+            } else if (step.getOpens()) {
+                var exposed = new NewerFiles(attributes).firstUnprotected(saved, dir);
+                if (exposed.isPresent()) {
+                    throw new IOException("its earlier rights could let more users reach the newer " + FileNames.text(exposed.get())
+                            + ", so it stays restricted: move that away, and run the restore again");
+                }
+                update(step);
             } else if (attributes.mayChange(dir) && !dir.status().mtime().equals(saved.status().mtime())) {
                 dir.setTimes(saved.status().atime().toInstant(), saved.status().mtime().toInstant());
             }
@@ -301,7 +334,7 @@ public final class RestoreExecutor {
     static void require(int answer) throws IOException {
         if (answer < 0) {
             throw switch (Errno.of(-answer)) {
-                case ECANCELED, EEXIST, ENOENT, EISDIR, ENOTDIR -> new IOException(CHANGED);
+                case ECANCELED, EEXIST, ENOENT, ESTALE, EISDIR, ENOTDIR -> new IOException(CHANGED);
                 case ENOTEMPTY -> new IOException("files in it stay");
                 case ETXTBSY -> new IOException(OPEN);
                 case ENODATA -> throw new RestoreAborted("the snapshot for its undo has been deleted: run the restore again");

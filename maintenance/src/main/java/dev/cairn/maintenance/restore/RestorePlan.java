@@ -35,6 +35,7 @@ public final class RestorePlan implements AutoCloseable {
     final FileAttributes attributes;
     final Supplier<SortedStore> scratch;
     boolean knowsWriters = true;
+    boolean leavesPath;
     private final SortedStore steps;
     private long count;
     private boolean removesFirst;
@@ -60,6 +61,11 @@ public final class RestorePlan implements AutoCloseable {
     /// False if an older node could not say which files are open.
     public boolean knowsWriters() {
         return knowsWriters;
+    }
+
+    /// Whether something is renamed into or out of the restored path.
+    public boolean leavesPath() {
+        return leavesPath;
     }
 
     /// For a quota that has no room for two versions: what is deleted or replaced goes before any file is made.

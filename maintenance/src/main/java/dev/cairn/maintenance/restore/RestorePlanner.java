@@ -63,6 +63,8 @@ public final class RestorePlanner {
         void make() throws IOException;
     }
 
+    private static final String LEFT_ALONE = "remove the cause named above";
+
     private final RestorePlan plan;
     private final FileAttributes attributes;
     private final Path top;
@@ -84,6 +86,43 @@ public final class RestorePlanner {
         top = plan.scope.names().stream().reduce(plan.scope.root(), Path::resolve);
         moved = new MovedFiles(plan);
         newer = plan.scratch.get();
+    }
+
+    /// Tells of a rename since the snapshot, before [#plan]. What has left the path comes back if it is unchanged: a restore rolls back
+    /// no work that was done elsewhere.
+    ///
+    /// @param movesOut what has come into the path goes back too
+    public void follow(Path then, Path now, boolean movesOut) {
+        if (!now.startsWith(top) && !top.startsWith(now)) {
+            var rest = top.startsWith(then) ? then.relativize(top) : Path.of("");
+            moved.offer(then.resolve(rest), now.resolve(rest));
+        } else if (movesOut && now.startsWith(top) && !then.startsWith(top)) {
+            var parent = Objects.requireNonNull(then.getParent());
+            attempt(new Directory(0, null, parent), then.getFileName(), () -> moveOut(now, parent, then.getFileName()));
+        }
+    }
+
+    private void moveOut(Path now, Path parent, Path name) throws IOException {
+        var root = plan.scope.root();
+        try (var savedDir = plan.saved.find(root.relativize(parent)); var saved = savedDir.child(name);
+                var dir = plan.live.find(root.relativize(parent)); var live = plan.live.find(root.relativize(now))) {
+            if (saved == null || !isSameInode(saved, live) || EntryNames.has(dir, name) || moved.wouldExpose(saved, live, parent)) {
+                throw new Conflict("its name is taken, or more users could reach newer files there: move " + FileNames.text(now)
+                        + " yourself");
+            }
+            var to = new Directory(dir.status().ino(), dir, parent);
+            requireNoMoreOpen(savedDir, dir);
+            requireWritable(to);
+            requireNotRetained(live);
+            if (moved.claim(live)) {
+                addMove(expecting(step(Action.MOVE, to, name), live), now);
+            }
+        }
+    }
+
+    private void addMove(RestoreStep.Builder move, Path from) {
+        plan.leavesPath |= !from.startsWith(top) || !RestorePlan.path(move.build()).startsWith(top);
+        plan.add(Phase.TREE, move.setDetail("from " + FileNames.text(from)));
     }
 
     /// @throws NoSuchFileException if the snapshot does not have the path
@@ -137,11 +176,15 @@ public final class RestorePlanner {
             decision.make();
             return true;
         } catch (IOException e) {
-            // A missing name on the way to the path must not leave the directories above it restored.
-            boolean stops = e instanceof Conflict || !dir.path.resolve(name).startsWith(top);
-            plan.add(Phase.PROBLEMS, step(stops ? Action.CONFLICT : Action.SKIP, dir, name).setDetail(RestorePlan.reason(e)));
+            addProblem(dir, name, e);
             return false;
         }
+    }
+
+    private void addProblem(Directory dir, Path name, IOException why) {
+        // A missing name on the way to the path must not leave the directories above it restored.
+        boolean stops = why instanceof Conflict || !dir.path.resolve(name).startsWith(top);
+        plan.add(Phase.PROBLEMS, step(stops ? Action.CONFLICT : Action.SKIP, dir, name).setDetail(RestorePlan.reason(why)));
     }
 
     private static RestoreStep.Builder step(Action action, Directory dir, Path name) {
@@ -189,20 +232,20 @@ public final class RestorePlanner {
 
     private @Nullable HeldFile moveBack(Level parent, Path name, HeldFile saved) throws IOException {
         requireWritable(parent.live);
-        if (!moves || topLevel == null || topLevel.live.file == null) {
-            return null;
+        if (moves && topLevel != null && topLevel.live.file != null) {
+            moved.searchOnce(topLevel.saved, topLevel.live.file);
         }
-        var live = moved.claim(saved, topLevel.saved, topLevel.live.file);
+        var live = moved.claim(saved, parent.live.path);
         if (live != null) {
             parent.getsOlderFiles = true;
-            plan.add(Phase.TREE, step(Action.MOVE, parent, name, saved, live)
-                    .setDetail("from " + FileNames.text(plan.live.path(plan.scope.root(), live.status().ino()))));
+            addMove(step(Action.MOVE, parent, name, saved, live), plan.live.path(plan.scope.root(), live.status().ino()));
         }
         return live;
     }
 
     private void restoreDirectory(Level parent, Path name, HeldFile saved, @Nullable HeldFile live, List<Path> only) throws IOException {
         boolean isChanged = true;
+        boolean opens = false;
         Level dir;
         if (live == null) {
             plan.add(Phase.TREE, creation(parent, name, saved, null, 0));
@@ -214,17 +257,18 @@ public final class RestorePlanner {
                 requireNoMoreOpen(saved, live);
             }
             isChanged = isOwn && update(parent, name, saved, live);
-            if (isChanged && !(Files.isReadable(live.path()) && Files.isExecutable(live.path()))) {
-                throw new IOException("you cannot look into it, so it only gets its mode back: run the restore again for its files");
+            if (isChanged && !canList(live)) {
+                throw new IOException("you cannot look into it, so only your own rights come back: run the restore again for the rest");
             }
             dir = enter(parent, name, saved, live, live.status().ino(),
                     isOwn ? attributes.wanted(saved, live).inheritedGid() : FileAttributes.inheritedGid(live));
-            dir.opened = isChanged && attributes.wouldAdmitMore(saved, live) ? dir.live.path : isPrivate(saved) ? null : parent.opened;
+            opens = isChanged && attributes.wouldAdmitMore(saved, live);
+            dir.opened = opens ? dir.live.path : FileAttributes.isPrivate(saved) ? null : parent.opened;
         }
         long newerBefore = newerCount;
         fill(dir, only);
         if (isChanged || dir.getsOlderFiles || newerCount > newerBefore) {
-            plan.add(Phase.FINISH, step(Action.FINISH, parent, name, saved, live));
+            plan.add(Phase.FINISH, step(Action.FINISH, parent, name, saved, live).setOpens(opens));
         }
     }
 
@@ -238,7 +282,9 @@ public final class RestorePlanner {
         }
         EntryNames.forEach(dir.saved, name -> {
             if (!EntryNames.isTemporary(name)) {
-                attempt(dir.live, name, () -> restore(dir, name, only));
+                if (!attempt(dir.live, name, () -> restore(dir, name, only)) && dir.opened != null) {
+                    refuseExposure(dir.live, name, FileNames.text(dir.opened), LEFT_ALONE);
+                }
             }
         });
         if (dir.live.file != null) {
@@ -260,9 +306,10 @@ public final class RestorePlanner {
         if (!live.isDirectory()) {
             requireNotRetained(live);
         }
-        var wanted = attributes.wanted(saved, live);
+        boolean opens = live.isDirectory() && attributes.wouldAdmitMore(saved, live);
+        var wanted = opens && !canList(live) ? attributes.restricted(saved, live) : attributes.wanted(saved, live);
         plan.add(Phase.TREE, step(Action.UPDATE, parent, name, saved, live).setDetail(attributes.describe(live, wanted))
-                .setLacksRights(!wanted.hasOwnersOf(saved)));
+                .setLacksRights(!wanted.hasOwnersOf(saved)).setOpens(opens));
         return true;
     }
 
@@ -334,23 +381,34 @@ public final class RestorePlanner {
         attempt(new Directory(keep.getDir(), null, path), name, () -> {
             var dir = new Directory(keep.getDir(), plan.live.enter(keep.getDir()), path);
             if (plan.scope.deletes() || EntryNames.isTemporary(name)) {
-                delete(dir, name, EntryNames.isTemporary(name) ? Phase.TREE : Phase.NEWER);
+                if (tryDelete(dir, name, EntryNames.isTemporary(name) ? Phase.TREE : Phase.NEWER) == Outcome.STAYS) {
+                    refuseExposure(dir, name, keep.getDetail(), LEFT_ALONE);
+                }
                 return;
             }
             try (var live = child(dir, name)) {
                 if (live != null && moved.pin(live)) {
-                    if (!keep.getDetail().isEmpty() && !isPrivate(live)) {
-                        throw new Conflict("it is newer, and restoring " + keep.getDetail() + " could let more users reach it: "
-                                + "move it away, add --delete, or give that directory its earlier rights yourself");
-                    }
+                    refuseExposure(dir, name, keep.getDetail(), "add --delete");
                     plan.add(Phase.NEWER, keep.toBuilder().clearDetail());
                 }
             }
         });
     }
 
-    private static boolean isPrivate(HeldFile file) {
-        return (file.status().mode() & 077) == 0;
+    /// @param opened [Level#opened], or empty
+    private void refuseExposure(Directory dir, Path name, String opened, String remedy) {
+        attempt(dir, name, () -> {
+            try (var live = opened.isEmpty() ? null : child(dir, name)) {
+                if (live != null && !FileAttributes.isPrivate(live)) {
+                    throw new Conflict("it would stay as it is, and restoring " + opened + " could let more users reach it: move it away, "
+                            + remedy + ", or give that directory its earlier rights yourself");
+                }
+            }
+        });
+    }
+
+    private static boolean canList(HeldFile dir) {
+        return Files.isReadable(dir.path()) && Files.isExecutable(dir.path());
     }
 
     private void clearAway(Directory dir, Path name) throws IOException {
@@ -359,6 +417,15 @@ public final class RestorePlanner {
         }
         if (delete(dir, name, Phase.TREE) == Outcome.STAYS) {
             throw new IOException("a directory has its name, and cannot be emptied");
+        }
+    }
+
+    private Outcome tryDelete(Directory dir, Path name, Phase phase) {
+        try {
+            return delete(dir, name, phase);
+        } catch (IOException e) {
+            addProblem(dir, name, e);
+            return Outcome.STAYS;
         }
     }
 
@@ -372,11 +439,7 @@ public final class RestorePlanner {
             var outcomes = new TreeSet<>(Set.of(Outcome.DELETED));
             if (live.isDirectory()) {
                 var inner = new Directory(plan.live.put(dir.id, name, live), live, dir.path.resolve(name));
-                EntryNames.forEach(live, child -> {
-                    if (!attempt(inner, child, () -> outcomes.add(delete(inner, child, phase)))) {
-                        outcomes.add(Outcome.STAYS);
-                    }
-                });
+                EntryNames.forEach(live, child -> outcomes.add(tryDelete(inner, child, phase)));
             }
             if (outcomes.last() != Outcome.STAYS) {
                 plan.add(outcomes.last() == Outcome.MOVED_AWAY && phase == Phase.NEWER ? Phase.EMPTIED : phase, step);

@@ -33,6 +33,7 @@ import java.time.Instant;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BiConsumer;
 import org.jspecify.annotations.NullMarked;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -46,6 +47,9 @@ import picocli.CommandLine.Parameters;
             "are left alone and named. An interrupted restore can be repeated."})
 @NullMarked
 final class SnapshotRestoreCommand extends VolumeCommand.Printing implements RestoreExecutor.Listener {
+    /// From where moved files are renamed back.
+    private enum Moves { NONE, WITHIN_PATH, ANYWHERE }
+
     @Parameters(index = "0", paramLabel = "NAME", description = "The snapshot's name.")
     String name = "";
 
@@ -57,6 +61,9 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
 
     @Option(names = "--allow-missing", description = "The snapshot need not have PATH. With --delete, PATH is deleted then.")
     boolean allowsMissing;
+
+    @Option(names = "--follow-moves", description = "Also rename back what was moved into PATH, or out of it and has not changed.")
+    boolean followsMoves;
 
     @Option(names = "--no-snapshot", description = "Make no snapshot first. The restore cannot be undone then.")
     boolean withoutSnapshot;
@@ -80,10 +87,13 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         path.requireLinksAsIn(snapshot, environment().cwd().resolve(given));
         var scope = new RestorePlan.Scope(snapshot, path.root(), path.names(), deletes, allowsMissing);
         say("path", shown(path.live()));
-        var shortage = restore(scope, path, deletes);
+        var shortage = restore(scope, path, followsMoves ? Moves.ANYWHERE : deletes ? Moves.WITHIN_PATH : Moves.NONE);
         // Newer names stay unless there is no room for both.
-        if (shortage.isPresent() && !deletes) {
-            shortage = restore(scope, path, true);
+        if (shortage.isPresent() && !deletes && !followsMoves) {
+            shortage = restore(scope, path, Moves.WITHIN_PATH);
+        }
+        if (shortage.isPresent() && !followsMoves) {
+            shortage = restore(scope, path, Moves.ANYWHERE);
         }
         if (shortage.isPresent()) {
             throw new CommandFailure("nothing has been changed: " + shortage.get() + moveAdvice(path));
@@ -97,9 +107,9 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     }
 
     /// Returns why there is no room for the plan, if so.
-    private Optional<String> restore(RestorePlan.Scope scope, VolumePath path, boolean moves) throws IOException {
+    private Optional<String> restore(RestorePlan.Scope scope, VolumePath path, Moves moves) throws IOException {
         try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch)) {
-            makePlan(plan, moves);
+            makePlan(plan, path, moves);
             var shortage = conflicts > 0 ? Optional.<String>empty() : fit(plan, path);
             if (shortage.isEmpty()) {
                 show(plan);
@@ -116,11 +126,15 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         }
     }
 
-    private void makePlan(RestorePlan plan, boolean moves) throws IOException {
+    private void makePlan(RestorePlan plan, VolumePath path, Moves moves) throws IOException {
         examined.set(0);
         try {
             progress().during(() -> "comparing: " + examined + " files", () -> {
-                new RestorePlanner(plan, moves, examined::incrementAndGet).plan();
+                var planner = new RestorePlanner(plan, moves != Moves.NONE, examined::incrementAndGet);
+                if (moves == Moves.ANYWHERE) {
+                    forEachRename(path, (then, now) -> planner.follow(then, now, followsMoves));
+                }
+                planner.plan();
                 return true;
             });
         } catch (NoSuchFileException e) {
@@ -145,8 +159,19 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         return QuotaForecast.excess(this, dir, plan).map(why -> why + "; delete files, have it raised, or restore a part");
     }
 
-    /// A restore changes no name outside its path, so it can only tell what has been moved there.
+    /// Somebody may work in a moved tree that has changed, so only the user can decide to take it back.
     private String moveAdvice(VolumePath path) {
+        var advice = new StringBuilder();
+        forEachRename(path, (then, now) -> {
+            if (advice.isEmpty() && !now.startsWith(path.live()) && Files.notExists(then, LinkOption.NOFOLLOW_LINKS)) {
+                advice.append("; what was moved away needs no room: 'mv -nT %s %s'".formatted(Advice.quote(now), Advice.quote(then)));
+            }
+        });
+        return advice.toString();
+    }
+
+    /// Delivers the earlier and the present path.
+    private void forEachRename(VolumePath path, BiConsumer<Path, Path> visitor) {
         var question = DiffSnapshots.newBuilder().setFromNr(SnapshotCommand.named(this, path.snapshots(), name).getNr());
         path.names().forEach(part -> question.addPath(ByteString.copyFrom(FileNames.bytes(part))));
         do {
@@ -154,13 +179,10 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             for (var row : page.getRowsList().stream().filter(one -> one.getWhat() == What.RENAMED).toList()) {
                 var now = path.root().resolve(FileNames.path(row.getPath().toByteArray()));
                 var then = path.root().resolve(FileNames.path(row.getOldPath().toByteArray()));
-                if (!now.startsWith(path.live()) && Files.notExists(then, LinkOption.NOFOLLOW_LINKS)) {
-                    return "; what was moved away needs no room: 'mv -nT %s %s'".formatted(Advice.quote(now), Advice.quote(then));
-                }
+                visitor.accept(then, now);
             }
             question.setFirstIno(page.getNextIno());
         } while (question.getFirstIno() != 0);
-        return "";
     }
 
     private void show(RestorePlan plan) {
@@ -195,7 +217,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         var bytes = Bytes.human(result.getCopiedBytes());
         boolean onlyCreates = steps == result.getCreated();
         result.clear();
-        var executor = new RestoreExecutor(plan, withoutSnapshot ? 0 : makeUndoSnapshot(path, onlyCreates), this);
+        var executor = new RestoreExecutor(plan, withoutSnapshot ? 0 : makeUndoSnapshot(plan, path, onlyCreates), this);
         progress().during(() -> "restoring: %d of %d files, %s of %s".formatted(changes(), steps, Bytes.human(copiedBytes.get()), bytes),
                 () -> {
                     executor.run(path.nearestReadableDirectory());
@@ -213,7 +235,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     }
 
     /// Returns the snapshot's number, or 0 if the restore can do without it.
-    private int makeUndoSnapshot(VolumePath path, boolean onlyCreates) {
+    private int makeUndoSnapshot(RestorePlan plan, VolumePath path, boolean onlyCreates) {
         SnapshotInfo made;
         try {
             made = onlyCreates ? undoSnapshot(path).create() : undoSnapshot(path).obtain(name);
@@ -233,8 +255,9 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         for (var part : path.names()) {
             top = Files.isDirectory(top, LinkOption.NOFOLLOW_LINKS) ? top.resolve(part) : top;
         }
-        say("to undo", (Files.exists(top, LinkOption.NOFOLLOW_LINKS) ? "'cairn snapshot restore --delete %s %s'"
-                : "'cairn snapshot restore --delete --allow-missing %s %s'").formatted(undo, Advice.quote(top)));
+        var options = (Files.exists(top, LinkOption.NOFOLLOW_LINKS) ? "" : "--allow-missing ")
+                + (plan.leavesPath() ? "--follow-moves " : "");
+        say("to undo", "'cairn snapshot restore --delete %s %s'".formatted(options + undo, Advice.quote(top)));
         return made.getNr();
     }
 
