@@ -167,7 +167,7 @@ public final class Batches {
 
         /// A part of a key that no other object ever has: another agent may have taken the batch over, while this one was taken for dead.
         public String newId() {
-            return nr + "." + random.nextLong(1L << 53);
+            return nr + "." + Batches.this.newId();
         }
 
         /// Durable when it returns. From then on these objects are found, whoever is killed when.
@@ -446,6 +446,11 @@ public final class Batches {
         int count = 0;
         for (long nr : numbers(state)) if (lines(state, nr).stream().anyMatch(BatchLine::hasChange)) count++;
         return count;
+    }
+
+    /// A number that no other agent draws.
+    public long newId() {
+        return random.nextLong(1L << 53);
     }
 
     /// Up to where changes have been shared out.

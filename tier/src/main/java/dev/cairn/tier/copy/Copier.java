@@ -20,6 +20,7 @@ import dev.cairn.tier.TierFile;
 import dev.cairn.tier.Volume;
 import dev.cairn.tier.copy.CopyRules.Step;
 import dev.cairn.tier.reclaim.Collector;
+import dev.cairn.tier.reclaim.ExpiryQueue;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.reclaim.Repacking;
 import dev.cairn.tier.store.Catalogue;
@@ -114,6 +115,7 @@ public final class Copier {
         } else if (!context.history().get().keeps()) {
             new Collector(context).deleteUnused(batch, users);
         } else if (!batch.loose.isEmpty()) {
+            new ExpiryQueue(context).add(batch.loose);
             HistorySweep.request(context);
         }
         batch.done();

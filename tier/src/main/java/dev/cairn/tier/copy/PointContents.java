@@ -153,8 +153,11 @@ final class PointContents {
         }
         var reader = new Copier(context.withVolume(snapshot));
         for (var upload : Upload.plan(changed, false)) {
+            var object = upload.key(batch.newId());
+            // No file will ever lose this object, so only its batch can have it expire.
+            batch.writeDown(List.of(object));
             try {
-                var copies = reader.storeContents(upload.key(batch.newId()), upload, () -> {}, PointContents::failed);
+                var copies = reader.storeContents(object, upload, () -> {}, PointContents::failed);
                 copies.forEach(this::found);
                 fromSnapshot.addAll(copies.values());
             } catch (IOException e) {

@@ -37,13 +37,18 @@ public record Collector(TierContext context) {
         delete(batch, deletion.candidates());
     }
 
+    /// Leaves the question about other volumes to the caller.
+    Deletion askVolume(Collection<String> objects) throws IOException {
+        return ask(objects, context.volume().tiers(), null);
+    }
+
     Deletion ask(Collection<String> objects, List<Tier> tiers, BucketUsers users) throws IOException {
         var deletion = new Deletion(objects);
         for (var question = deletion.next(); question != null; question = deletion.next()) {
             deletion.answer(switch (question) {
                 case BATCH_IS_OPEN, FILE_NEEDS, SNAPSHOT_NEEDS, RESTORED_FILE_NEEDS -> needed(tiers, question, deletion.candidates());
                 case CATALOGUE_NEEDS -> context.batches().beingReplaced();
-                case OTHER_VOLUME_NEEDS -> users.others().isEmpty() ? List.of() : deletion.candidates();
+                case OTHER_VOLUME_NEEDS -> users == null || users.others().isEmpty() ? List.of() : deletion.candidates();
             });
         }
         return deletion;
@@ -82,11 +87,15 @@ public record Collector(TierContext context) {
         }
     }
 
+    void deleteOrFail(List<String> objects) throws StoreException {
+        context.store().delete(objects.stream().flatMap(object -> !object.startsWith(ObjectKeys.FILES) ? Stream.of(object)
+                : Stream.of(PartSums.besides(object), Layout.besides(object), object)).toList());
+    }
+
     /// Returns false if the store is away.
     boolean delete(List<String> objects) {
         try {
-            context.store().delete(objects.stream().flatMap(object -> !object.startsWith(ObjectKeys.FILES) ? Stream.of(object)
-                    : Stream.of(PartSums.besides(object), Layout.besides(object), object)).toList());
+            deleteOrFail(objects);
             return true;
         } catch (StoreException e) {
             LOG.info("{} objects that no file needs stay for now: {}", objects.size(), e.getMessage());

@@ -26,6 +26,7 @@ final class Deletion {
 
     private final Set<String> candidates;
     private final List<String> later = new ArrayList<>();
+    private final List<String> heldWithoutFile = new ArrayList<>();
     private int answered;
 
     Deletion(Collection<String> objects) {
@@ -47,8 +48,16 @@ final class Deletion {
         if (next() == Question.BATCH_IS_OPEN) {
             later.addAll(needed);
         }
+        if (next() != Question.FILE_NEEDS) {
+            needed.stream().filter(candidates::contains).forEach(heldWithoutFile::add);
+        }
         needed.forEach(candidates::remove);
         answered++;
+    }
+
+    /// The objects that stay for another reason than a file. No batch may hear when that reason ends.
+    List<String> heldWithoutFile() {
+        return heldWithoutFile;
     }
 
     /// The objects to ask about again later.

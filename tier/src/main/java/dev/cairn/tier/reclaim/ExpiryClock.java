@@ -44,6 +44,12 @@ public record ExpiryClock(TierContext context) {
         return Math.min(counted, now - lag(readings(context.state())).toSeconds());
     }
 
+    /// No line of the catalogue has a later time so far, whichever clock has dated it. It goes by the reading of [#agreedSeconds].
+    long latestSeconds() throws IOException {
+        long[] seconds = readings(context.state());
+        return Math.max(context.nowSeconds() + Math.max(0, seconds[1] - seconds[0]), context.history().get().reachedSeconds());
+    }
+
     /// Whether a clock that has gone back was corrected: it had been ahead of the store's, and is nearer to that now.
     boolean wasAheadOfStore() throws IOException {
         long[] seconds = readings(context.state());

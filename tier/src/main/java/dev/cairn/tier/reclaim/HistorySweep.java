@@ -38,7 +38,7 @@ import org.h2.mvstore.MVStoreException;
 ///     renew the locks -> find the objects that nobody needs -> read what the catalogue has gained -> move the horizon -> delete
 ///
 /// The second reading follows the questions of a [Deletion]. Without it, a copy that was stored and replaced during the pass would seem
-/// to be needed by nobody.
+/// to be needed by nobody. If the catalogue is large, such a pass also fills an [ExpiryQueue], and the daily work only serves that.
 public final class HistorySweep {
     private static final String LAST = TierDirectory.HISTORY;
     private static final String REQUESTED = "history-changed";
@@ -48,12 +48,14 @@ public final class HistorySweep {
 
     private final TierContext context;
     private final Catalogue catalogue;
+    private final ExpiryQueue queue;
     private IOException failure;
     private long retryMillis;
 
     public HistorySweep(TierContext context) throws IOException {
         this.context = context;
         catalogue = context.catalogue();
+        queue = new ExpiryQueue(context);
     }
 
     public static HistoryPass last(TierState state) throws IOException {
@@ -101,7 +103,7 @@ public final class HistorySweep {
         if (!context.history().get().locks()) {
             context.status().works(AgentStatus.Task.LOCKING);
         }
-        if (!isDue(once)) {
+        if (!isDue(once) && !isQueueDue()) {
             return;
         }
         if (began < retryMillis && retryMillis - began <= RETRY_MAX.toMillis()) {
@@ -112,6 +114,8 @@ public final class HistorySweep {
             if (lock != null && isDue(once)) {
                 new Pass().run();
                 context.status().works(AgentStatus.Task.LOCKING);
+            } else if (lock != null && isQueueDue()) {
+                serveQueue();
             }
         } catch (IOException | MVStoreException | IllegalArgumentException e) {
             failure = new IOException("cannot look after the history: " + e.getMessage(), e);
@@ -136,6 +140,80 @@ public final class HistorySweep {
                 unlocked);
         return needsSeal(last, policy, context.clock().instant())
                 || SweepRules.isDue(last, since, policy, context.clock().instant(), once);
+    }
+
+    private boolean isQueueDue() throws IOException {
+        return queue.isOpen() && SweepRules.isQueueDue(last(context.state()), context.history().get(), context.clock().instant());
+    }
+
+    private void serveQueue() throws IOException {
+        var pass = last(context.state()).toBuilder().setQueueServedSec(context.nowSeconds());
+        var policy = context.history().get();
+        if (!queue.files().isEmpty() || hasExpiredPoint(context.clock().millis() - policy.keep().toMillis())) {
+            long horizonMillis = new ExpiryClock(context).agreedSeconds() * 1000 - policy.keep().toMillis();
+            queue.dateUnused();
+            var expired = queue.expired(horizonMillis);
+            if ((!expired.isEmpty() || hasExpiredPoint(horizonMillis)) && policy.keep().equals(context.history().get().keep())) {
+                moveHorizon(horizonMillis, policy);
+                pass.setFromSec(Math.max(pass.getFromSec(), horizonMillis / 1000));
+                if (!expired.isEmpty() && !deleteQueued(expired, pass)) {
+                    pass.clearQueueServedSec();
+                }
+            }
+        }
+        if (hasNewlyForgotten(pass)) {
+            pass.clearQueueServedSec();
+        }
+        context.state().replace(LAST, Json.sparse(pass));
+    }
+
+    /// Returns false if full passes have to take over: other volumes have a say, or the store refuses.
+    private boolean deleteQueued(List<String> expired, HistoryPass.Builder pass) throws IOException {
+        long firstBatch = new BucketSweep(context).firstOwnBatch();
+        if (firstBatch == Long.MAX_VALUE || hasNewlyForgotten(pass)) {
+            return false;
+        }
+        try {
+            queue.delete(expired, firstBatch);
+            return true;
+        } catch (StoreException e) {
+            if (e.kind() != StoreException.Kind.DENIED) {
+                throw e;
+            }
+            return false;
+        }
+    }
+
+    private boolean hasNewlyForgotten(HistoryPass.Builder pass) throws IOException {
+        return users().formerTenures().stream()
+                .anyMatch(tenure -> tenure.until().getEpochSecond() > pass.getForgottenSecOrDefault(tenure.volume(), 0));
+    }
+
+    private BucketUsers users() throws IOException {
+        return new BucketUsers(context.store(), context.volume().id());
+    }
+
+    private boolean hasExpiredPoint(long horizonMillis) throws IOException {
+        return context.points().markers().stream().anyMatch(marker -> marker.hasExpired(horizonMillis));
+    }
+
+    private void moveHorizon(long horizonMillis, HistoryPolicy policy) throws IOException {
+        added(context, catalogue.writeHorizon(horizonMillis), List.of());
+        var file = new PointFile(context.state());
+        try (var lock = file.lock(false)) {
+            context.points().expire(horizonMillis);
+            if (lock != null) {
+                if (!policy.keeps()) {
+                    file.write(file.read().toBuilder().clearChain().clearCompleteSec().build());
+                }
+                context.points().deleteUnusedParts(file.read().getChain().getLastPart());
+            }
+        } catch (StoreException e) {
+            // Credentials that may not delete and locked objects are usual in archives.
+            if (e.kind() != StoreException.Kind.DENIED) {
+                throw e;
+            }
+        }
     }
 
     private static boolean needsSeal(HistoryPass last, HistoryPolicy policy, Instant now) {
@@ -176,6 +254,11 @@ public final class HistorySweep {
             if (last.getStartedSec() != 0 || policy.locks() || context.state().exists(REQUESTED)) {
                 context.state().delete(REQUESTED);
                 context.state().delete(UNLOCKED);
+                if (last.getQueueServedSec() != 0) {
+                    // If this pass is killed, the emptied queue must not count as complete.
+                    context.state().replace(LAST, Json.sparse(last.toBuilder().clearQueueServedSec()));
+                }
+                queue.reset(SweepRules.wantsQueue(last, policy));
                 try (var opened = CatalogueTree.ofVersions(Catalogue.SCRATCH)) {
                     tree = opened;
                     needed = tree.scratchMap("needed");
@@ -209,33 +292,11 @@ public final class HistorySweep {
                 new Seal(context.volume().id(), context.clock().millis(), pass.getLockedUntilSec()).write(store, policy.isCompliance());
             }
             var unused = findUnused();
-            if (!policy.keeps() || ((!unused.isEmpty() || hasStaleLines || hasExpiredPoint()) && !policy.isBehind(now))) {
+            if (!policy.keeps() || ((!unused.isEmpty() || hasStaleLines || hasExpiredPoint(horizonMillis)) && !policy.isBehind(now))) {
                 delete(unused);
             }
             new Collector(context).delete(Seal.expired(store, context.volume().id(), counted));
             pass.setFromSec(tree.fromMillis() == Timeline.NEVER ? 0 : Math.max(horizonMillis, tree.fromMillis()) / 1000);
-        }
-
-        private boolean hasExpiredPoint() throws IOException {
-            return context.points().markers().stream().anyMatch(marker -> marker.hasExpired(horizonMillis));
-        }
-
-        private void expirePoints() throws IOException {
-            var file = new PointFile(context.state());
-            try (var lock = file.lock(false)) {
-                context.points().expire(horizonMillis);
-                if (lock != null) {
-                    if (!policy.keeps()) {
-                        file.write(file.read().toBuilder().clearChain().clearCompleteSec().build());
-                    }
-                    context.points().deleteUnusedParts(file.read().getChain().getLastPart());
-                }
-            } catch (StoreException e) {
-                // Credentials that may not delete and locked objects are usual in archives.
-                if (e.kind() != StoreException.Kind.DENIED) {
-                    throw e;
-                }
-            }
         }
 
         private void expireBy(long seconds) {
@@ -346,7 +407,27 @@ public final class HistorySweep {
                 // A snapshot, a lock or a refusal may keep these objects, and nothing announces its end.
                 expiresAfter(0);
             }
+            // Only a full pass knows what other volumes, alive or forgotten, keep.
+            if (queue.isOpen() && firstBatch != Long.MAX_VALUE
+                    && pass.getForgottenSecMap().values().stream().allMatch(seconds -> seconds * 1000 <= expiredMillis)) {
+                fillQueue(unnamed);
+            }
             return unused;
+        }
+
+        private void fillQueue(MVMap<String, Long> unnamed) throws IOException {
+            MVMap<String, Long> ended = tree.scratchMap("ended");
+            for (var objects : List.of(unnamed, needed)) {
+                for (var key : CatalogueTree.keys(objects)) {
+                    if (objects.get(key) != Timeline.NEVER) {
+                        ended.put(key, 0L);
+                    }
+                }
+            }
+            for (var keys : inGroups(ended)) {
+                queue.add(keys);
+            }
+            pass.setQueueServedSec(now.getEpochSecond());
         }
 
         /// All that a forgotten volume may have stored counts as replaced when it was forgotten. That needs none of its catalogue,
@@ -369,10 +450,6 @@ public final class HistorySweep {
                     .mapToLong(tenure -> pass.getForgottenSecOrThrow(tenure.volume()) * 1000).max().orElse(Long.MIN_VALUE);
         }
 
-        private BucketUsers users() throws IOException {
-            return new BucketUsers(store, context.volume().id());
-        }
-
         /// A restore registers its volume and then reads the horizon. So it either sees the new horizon, or stops the deleting.
         private void delete(MVMap<String, Long> unused) throws IOException {
             if (policy.keeps()) {
@@ -383,8 +460,7 @@ public final class HistorySweep {
             if (!policy.keep().equals(context.history().get().keep())) {
                 return;
             }
-            added(context, catalogue.writeHorizon(horizonMillis), List.of());
-            expirePoints();
+            moveHorizon(horizonMillis, policy);
             if (users().others().isEmpty()) {
                 for (var keys : inGroups(unused)) {
                     var expired = keys.stream().filter(key -> !needed.containsKey(key) && unused.get(key) <= expiredMillis).toList();

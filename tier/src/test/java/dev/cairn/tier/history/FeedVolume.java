@@ -1,6 +1,7 @@
 package dev.cairn.tier.history;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Attributes;
@@ -196,6 +197,11 @@ final class FeedVolume extends ModelVolume {
     @Override
     public void deleteTemporarySnapshots(Predicate<SnapshotInfo> test) {
         temporary.keySet().removeIf(test);
+    }
+
+    @Override
+    public boolean isInSnapshot(String attribute) {
+        return temporary.values().stream().anyMatch(snapshot -> assertDoesNotThrow(() -> snapshot.having(attribute, _ -> false)));
     }
 
     @Override

@@ -2,7 +2,9 @@ package dev.cairn.tier.history;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.proto.HistoryPass;
 import dev.cairn.proto.WriteNotes;
+import dev.cairn.text.Json;
 import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.Core;
 import dev.cairn.tier.KeepFile;
@@ -11,12 +13,14 @@ import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.TierState;
 import dev.cairn.tier.Volume;
 import dev.cairn.tier.agent.Jobs;
 import dev.cairn.tier.agent.Schedule;
 import dev.cairn.tier.history.ModelVolume.Block;
 import dev.cairn.tier.history.ModelVolume.File;
+import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.stage.Fetcher;
 import dev.cairn.tier.stage.StageCore;
 import dev.cairn.tier.store.Catalogue;
@@ -142,6 +146,8 @@ final class History implements ModelVolume.Judge {
     private final boolean meetsSweeps;
     /// Two of three tiers keep their earlier states, and half of those lock them.
     private final String kept;
+    /// Every other tier whose states are kept without locks takes its catalogue for large, and so has an `ExpiryQueue`.
+    private boolean seemsLarge;
     private Policy policy;
     private boolean faults = true;
     private long standingUntilTurn;
@@ -159,6 +165,7 @@ final class History implements ModelVolume.Judge {
         kept = aimedAt == Rule.HISTORY_NEEDS ? "history.keep = 1 second" : aimedAt != Rule.NONE || seed % 3 == 0 ? ""
                 : "history { keep = %s, lock = %s }".formatted(seed % 2 == 0 ? "15 minutes" : "3 days",
                         seed % 3 == 1 ? "none" : "compliance");
+        seemsLarge = aimedAt == Rule.NONE && (seed % 12 == 1 || seed % 12 == 4);
         for (var tier : List.of(new Tier("cold", 255), new Tier("warm", 254)).subList(0, 1 + random.nextInt(2))) {
             stores.put(tier, new ModelStore(clock));
             volume.states.put(tier, new ModelState(volume, turns));
@@ -372,6 +379,10 @@ final class History implements ModelVolume.Judge {
                     && !(method.getName().equals("read") && ((String) args[0]).startsWith("catalogue/"));
             if (type == TierState.class && method.getName().equals("replace")) {
                 assertThat((String) args[1]).as("a verification of a sound catalogue").doesNotContain("catalogue_wrong", "catalogue_dam");
+                if (seemsLarge && args[0].equals(TierDirectory.HISTORY)) {
+                    // It is only just large, so that a single batch pays for the pass that fills the queue.
+                    args[1] = Json.sparse(Json.read((String) args[1], HistoryPass.newBuilder()).setCatalogueBytes((1 << 20) + 1));
+                }
             }
             turns.requireAlive();
             if (turns.current != null && fallible && faults) {
@@ -518,6 +529,15 @@ final class History implements ModelVolume.Judge {
         }
     }
 
+    /// Only those drop lines, and find what a dead agent has stored.
+    private void resumeFullPasses() throws IOException {
+        seemsLarge = false;
+        for (var state : volume.states.values()) {
+            var last = HistorySweep.last(state).toBuilder();
+            state.replace(TierDirectory.HISTORY, Json.sparse(last.clearCatalogueBytes().clearQueueServedSec()));
+        }
+    }
+
     private void settle() throws IOException {
         faults = false;
         guests.clear();
@@ -531,6 +551,9 @@ final class History implements ModelVolume.Judge {
         policy("release.after = never, verify { every = 1 day, read = 100% }");
         for (int week = 0; week < 4; week++) {
             pass(Duration.ofDays(8));
+            if (week == 3 && seemsLarge) {
+                resumeFullPasses();
+            }
             if (week == 3) {
                 confirmClock();
             }

@@ -147,7 +147,11 @@ class HistorySweepTest {
         pretendCatalogueOf(49L << 30);
         assertThat(daysWithPass(30, 10)).containsExactly(30);
         pretendCatalogueOf(6 << 20);
-        assertThat(daysWithPass(4, 10)).containsExactly(4);
+        assertThat(daysWithPass(40, 1)).as("with a queue").containsExactly(40);
+        pretendCatalogueOf(6 << 20);
+        assertThat(daysWithPass(30, 10)).containsExactly(30);
+        pretendCatalogueOf(49L << 30);
+        assertThat(daysWithPass(365, 1)).containsExactly(365);
     }
 
     private void pretendCatalogueOf(long bytes) throws IOException {
