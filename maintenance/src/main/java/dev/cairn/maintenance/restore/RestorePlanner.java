@@ -399,7 +399,9 @@ public final class RestorePlanner {
     private void refuseExposure(Directory dir, Path name, String opened, String remedy) {
         attempt(dir, name, () -> {
             try (var live = opened.isEmpty() ? null : child(dir, name)) {
-                if (live != null && !FileAttributes.isPrivate(live)) {
+                // An owner's closed directory gets the owner's rights back, and the executor then looks into it.
+                boolean isJudgedLater = live != null && live.isDirectory() && attributes.mayChange(live) && !canList(live);
+                if (live != null && !FileAttributes.isPrivate(live) && !isJudgedLater) {
                     throw new Conflict("it would stay as it is, and restoring " + opened + " could let more users reach it: move it away, "
                             + remedy + ", or give that directory its earlier rights yourself");
                 }
