@@ -45,8 +45,9 @@ public final class Backlog {
     /// When work was first seen after agents had caught up at `caughtUpSeconds`.
     private long waitingSeconds = NONE;
     private long caughtUpSeconds;
-    /// By the time of a cut, since when its work had been due. An agent that has just started cannot know that, and gives its batch
-    /// a later time.
+    private long measuredSeconds;
+    /// By the time of a cut, since when the work had been due that was seen overdue before it. An agent that has just started cannot
+    /// know that, and gives its batch a later time.
     private final NavigableMap<Long, Long> dueBeforeCut = new TreeMap<>();
 
     public Backlog(Tier tier) {
@@ -58,6 +59,7 @@ public final class Backlog {
         long limit = Terms.lagLimitSeconds(terms);
         // Changes move from the feed to the batches, so this order misses none.
         long due = Math.min(dueInFeed(view, terms, nowSeconds), backdated(dueInBatches(view)));
+        measuredSeconds = nowSeconds;
         var history = view.read("history", HistoryPass.newBuilder());
         long verified = view.read("verified", VerifyPass.newBuilder()).getFinishedSec();
         long unverified = nowSeconds - (verified != 0 ? verified : view.createdSeconds(Batches.PLACE));
@@ -87,7 +89,7 @@ public final class Backlog {
     private long dueInFeed(TierView view, TierTerms terms, long nowSeconds) throws IOException {
         var cursor = view.read(Batches.PLACE, SharedOut.newBuilder()).build();
         if (cursor.getCaughtUpSec() != caughtUpSeconds || (caughtUpSeconds == 0 && cursor.getNextBatch() != 0)) {
-            if (cursor.getCaughtUpSec() != 0 && waitingSeconds < nowSeconds - terms.getMaxDelaySec()) {
+            if (cursor.getCaughtUpSec() != 0 && waitingSeconds < measuredSeconds - terms.getMaxDelaySec()) {
                 long cutSeconds = Math.min(cursor.getCaughtUpSec(), nowSeconds + Batches.AGAIN_AFTER.toSeconds());
                 dueBeforeCut.putIfAbsent(cutSeconds, waitingSeconds + terms.getMaxDelaySec());
             }
