@@ -31,6 +31,8 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- A fixed time stamp in archives: the same source gives the same bytes. -->
     <project.build.outputTimestamp>2026-11-22T00:00:00Z</project.build.outputTimestamp>
+    <!-- Only the node is shipped, so only it has an SBOM. -->
+    <cyclonedx.skip>true</cyclonedx.skip>
 
     <scala.binary>2.13</scala.binary>
     <pekko.version>1.7.0</pekko.version>

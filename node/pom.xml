@@ -8,6 +8,7 @@
   <description>The JAR: command line, configuration, wiring, metrics, admin HTTP.</description>
   <properties>
     <cairn.aot.skip>false</cairn.aot.skip>
+    <cyclonedx.skip>false</cyclonedx.skip>
     <!-- The launcher sets both: it makes the JAR before the test phases, and renames it when it is complete. -->
     <cairn.jar.phase>package</cairn.jar.phase>
     <cairn.jar.name>cairn-node.jar</cairn.jar.name>
