@@ -11,12 +11,14 @@ import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.agent.Jobs;
 import dev.cairn.tier.agent.Schedule;
 import dev.cairn.tier.agent.Schedule.Job;
 import dev.cairn.tier.health.Backlog;
 import dev.cairn.tier.health.MountedTier;
 import dev.cairn.tier.health.TierFinding;
+import dev.cairn.tier.reclaim.BucketSweep;
 import dev.cairn.tier.store.ObjectKeys;
 import dev.cairn.transaction.TemporarySnapshots;
 import java.io.IOException;
@@ -108,6 +110,25 @@ class PointMakerTest {
         passDays(5);
         requirePoints(0);
         assertThat(store.objects.keySet()).filteredOn(ObjectKeys::isPack).as("that of d, and four versions of busy").hasSize(5);
+    }
+
+    @Test
+    void a_point_with_a_swapped_or_missing_part_is_refused() throws IOException {
+        passDays(1);
+        var older = state().getChain().getLastPart();
+        passDays(1);
+        var newer = state().getChain().getLastPart();
+        var point = List.of(moments.complete().getLast());
+        store.objects.put(newer, store.objects.get(older));
+        assertThatThrownBy(() -> moments.requireRestorable(point)).hasMessageContainingAll(newer, "swapped");
+        store.objects.remove(newer);
+        assertThatThrownBy(() -> moments.requireRestorable(point)).hasMessageContainingAll(newer, "is missing");
+    }
+
+    @Test
+    void no_volume_is_forgotten_while_a_restore_may_need_its_objects() throws IOException {
+        context.state().create(TierDirectory.RESTORING);
+        assertThatThrownBy(() -> new BucketSweep(context).forget("2", true)).hasMessageContaining("the restore is not complete");
     }
 
     @Test
