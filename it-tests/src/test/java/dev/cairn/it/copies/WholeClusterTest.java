@@ -16,6 +16,7 @@ class WholeClusterTest {
     private final Seeds seeds = new Seeds(ClusterHistory::new);
 
     @Tag("simulation")
+    @Tag("slow")
     @Test
     void fsynced_data_is_lost_only_where_a_command_has_said_so() {
         Long seed = Long.getLong("cairn.seed");
@@ -64,6 +65,7 @@ class WholeClusterTest {
         seeds.assertRepeatable(2);
     }
 
+    @Tag("slow")
     @ParameterizedTest
     @EnumSource(names = "CLUSTER_.*", mode = EnumSource.Mode.MATCH_ALL)
     void a_rule_that_is_taken_out_is_missed(Omission omission) {

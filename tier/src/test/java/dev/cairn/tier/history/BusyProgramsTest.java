@@ -15,6 +15,7 @@ import org.slf4j.LoggerFactory;
 /// Plays the first weeks of seeded [Year]s. `-Dcairn.seed=N` plays one with its log, and `-Dcairn.seeds=N` so many.
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @Tag("background")
+@Tag("slow")
 class BusyProgramsTest {
     private static final Logger ROOT = (Logger) LoggerFactory.getLogger(Logger.ROOT_LOGGER_NAME);
 

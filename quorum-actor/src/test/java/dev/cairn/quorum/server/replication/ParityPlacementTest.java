@@ -29,6 +29,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
+@Tag("background")
 class ParityPlacementTest {
     private static final long DISK = GIB / 2;
     private static final long TB = 1_000_000_000_000L;

@@ -18,6 +18,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /// Random histories of a volume with replicas.
+@Tag("slow")
+@Tag("background")
 class PlacementHistoryTest {
     static LongStream seeds() {
         return TestSeeds.chosenOr(0, Integer.getInteger("cairn.placement.seeds", 6) - 1).asLongStream();
