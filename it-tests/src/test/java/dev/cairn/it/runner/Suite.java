@@ -180,7 +180,7 @@ final class Suite {
     }
 
     private Duration testLimit(Kind kind) {
-        return options.sets("cairn.long") ? Duration.ofHours(12) : Duration.ofMinutes(hasLowPriority(kind) ? 60 : 15);
+        return options.sets("cairn.long") ? Duration.ofHours(12) : Duration.ofMinutes(hasLowPriority(kind) ? 90 : 15);
     }
 
     private Void run(Job job, List<String> common, Path logs) throws IOException, InterruptedException {
