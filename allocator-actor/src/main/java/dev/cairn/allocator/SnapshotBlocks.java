@@ -2,8 +2,12 @@ package dev.cairn.allocator;
 
 import dev.cairn.block.Extent;
 import dev.cairn.proto.StoredSnapshots;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /// Knows which blocks of one device each snapshot has, without a list of them. Snapshots are counted from the oldest.
 ///
@@ -11,35 +15,53 @@ import java.util.List;
 ///
 /// A snapshot has the blocks that were born before it and died after it. A block that no period has seen born is older than all
 /// snapshots. So a new snapshot costs nothing, and memory grows with the changes since the oldest.
+///
+/// A deletion joins two periods, which may have millions of extents. So it only marks the later one, and [#reclaim] does the work in slices.
 public final class SnapshotBlocks {
+    private static final int BATCH_EXTENTS = 64;
+
     /// `born` came into use in this period and is not free again. The live volume let go of `died` in it, and a snapshot has them.
     private static final class Period {
         ExtentSet born = new ExtentSet();
         ExtentSet died = new ExtentSet();
-        /// Of the snapshot that begins the period: the blocks that died in it, and were born in the period before.
+        /// The periods of the deleted snapshots that follow this one, oldest first. They count as parts of this period.
+        final Deque<Period> deleted = new ArrayDeque<>();
+        /// Of the snapshot that begins the period: the blocks below `countedEnd` that died in it, and were born in the period before.
         long uniqueBlocks;
+        long countedEnd = Long.MAX_VALUE;
+        /// A lower bound for the time of a new count.
+        long formerUniqueBlocks;
+
+        Stream<Period> parts() {
+            return Stream.concat(Stream.of(this), deleted.stream());
+        }
     }
 
+    /// The time before the oldest snapshot. Its own sets stay empty.
+    private final Period beginning = new Period();
     private final List<Period> periods = new ArrayList<>();
     private final ExtentSet kept = new ExtentSet();
+    /// At least so many of the kept blocks belong to deleted snapshots alone.
+    private long owedBlocks;
 
     public int count() {
         return periods.size();
     }
 
-    /// The blocks that only snapshots have. The caller does not change the set.
+    /// The blocks that only snapshots have, and those that await [#reclaim]. The caller does not change the set.
     public ExtentSet kept() {
         return kept;
     }
 
     /// How many of the live volume's blocks a snapshot has, too. `usedBlocks` includes the kept ones.
     long shared(long usedBlocks) {
-        return periods.isEmpty() ? 0 : usedBlocks - kept.blocks() - periods.getLast().born.blocks();
+        return periods.isEmpty() ? 0 : usedBlocks - kept.blocks() - periods.getLast().parts().mapToLong(part -> part.born.blocks()).sum();
     }
 
     /// Whether no snapshot has a block of the range, in which so many blocks are in use.
     public boolean hasNoneOf(Extent range, long usedBlocks) {
-        return periods.isEmpty() || periods.getLast().born.blocksWithin(range.start(), range.end()) == usedBlocks;
+        return periods.isEmpty()
+                || periods.getLast().parts().mapToLong(part -> part.born.blocksWithin(range.start(), range.end())).sum() == usedBlocks;
     }
 
     void create() {
@@ -54,67 +76,115 @@ public final class SnapshotBlocks {
     List<Extent> free(Extent extent) {
         if (periods.isEmpty()) return List.of(extent);
         var now = periods.getLast();
+        now.deleted.forEach(part -> part.born.removeWithin(extent).forEach(now.born::add));
         for (var older : now.born.outside(extent)) {
-            now.died.add(older);
+            addDied(count() - 1, older);
             kept.add(older);
-            now.uniqueBlocks += count() == 1 ? older.count() : periods.get(count() - 2).born.blocksWithin(older.start(), older.end());
         }
-        var free = now.born.within(extent.start(), extent.end(), Integer.MAX_VALUE);
-        free.forEach(now.born::remove);
-        return free;
+        return now.born.removeWithin(extent);
     }
 
-    /// How many blocks only this snapshot has.
+    private void addDied(int snapshot, Extent extent) {
+        var period = periods.get(snapshot);
+        period.died.add(extent);
+        period.uniqueBlocks += bornJustBefore(snapshot, extent.start(), Math.min(extent.end(), period.countedEnd));
+    }
+
+    /// How many blocks only this snapshot has. After the deletion of a neighbour, the figure rises until [#reclaim] has ended.
     public long uniqueBlocks(int snapshot) {
-        return periods.get(snapshot).uniqueBlocks;
+        var period = periods.get(snapshot);
+        return snapshot == 0 ? period.died.blocks() : Math.max(period.formerUniqueBlocks, period.uniqueBlocks);
     }
 
     long extents() {
-        return kept.extents() + periods.stream().mapToLong(period -> period.born.extents() + period.died.extents()).sum();
+        long extents = kept.extents();
+        for (int snapshot = 0; snapshot <= count(); snapshot++) {
+            var period = before(snapshot);
+            extents += period.born.extents() + period.died.extents();
+            for (var part : period.deleted) extents += part.born.extents() + part.died.extents();
+        }
+        return extents;
     }
 
-    /// How many of the blocks were born in the period that this snapshot ends. Before the oldest one, all count.
-    private long bornJustBefore(int snapshot, ExtentSet blocks) {
-        return snapshot == 0 ? blocks.blocks() : common(blocks, periods.get(snapshot - 1).born).blocks();
+    /// The period that this snapshot ends.
+    private Period before(int snapshot) {
+        return snapshot == 0 ? beginning : periods.get(snapshot - 1);
     }
 
-    private static ExtentSet common(ExtentSet one, ExtentSet other) {
-        var larger = one.extents() > other.extents() ? one : other;
-        var common = new ExtentSet();
-        (one.extents() > other.extents() ? other : one)
-                .forEach((start, count) -> larger.within(start, start + count, Integer.MAX_VALUE).forEach(common::add));
-        return common;
+    private long bornJustBefore(int snapshot, long from, long to) {
+        return before(snapshot).born.blocksWithin(from, to);
     }
 
-    /// Adds the smaller set to the larger one.
-    private static ExtentSet joined(ExtentSet one, ExtentSet other) {
-        var larger = one.extents() > other.extents() ? one : other;
-        (one.extents() > other.extents() ? other : one).forEach(larger::add);
-        return larger;
+    void delete(int snapshot) {
+        owedBlocks += uniqueBlocks(snapshot);
+        var period = periods.remove(snapshot);
+        period.parts().forEach(before(snapshot).deleted::add);
+        period.deleted.clear();
     }
 
-    /// Joins the periods on both sides of the snapshot, and returns the blocks that become free. The cost follows the changes in the
-    /// periods beside the snapshot.
-    ExtentSet delete(int snapshot) {
-        var after = periods.remove(snapshot);
+    /// Whether deleted snapshots have left periods to join.
+    public boolean isReclaiming() {
+        return !beginning.deleted.isEmpty() || periods.stream().anyMatch(period -> !period.deleted.isEmpty());
+    }
+
+    /// Whether [#reclaim] will free further blocks for certain.
+    public boolean isFreeing() {
+        return owedBlocks > 0;
+    }
+
+    /// Works on about so many extents for the deleted snapshots, and hands over the blocks that become free.
+    void reclaim(long extentsMax, Consumer<Extent> freed) {
+        long left = extentsMax;
+        for (int snapshot = 0; snapshot <= count(); snapshot++) {
+            while (left > 0 && !before(snapshot).deleted.isEmpty()) left -= joinSome(snapshot, freed);
+        }
+        for (int snapshot = 1; snapshot < count(); snapshot++) {
+            while (left > 0 && periods.get(snapshot).countedEnd != Long.MAX_VALUE) left -= countSome(snapshot);
+        }
+    }
+
+    /// Moves a few extents from the first deleted part into the period before this snapshot, and returns how many.
+    private int joinSome(int snapshot, Consumer<Extent> freed) {
+        var period = before(snapshot);
+        var part = period.deleted.getFirst();
+        if (!part.died.isEmpty()) {
+            var died = part.died.firstFit(1, 0);
+            var free = snapshot == 0 ? List.of(died) : period.born.within(died.start(), died.end(), BATCH_EXTENTS);
+            if (free.size() == BATCH_EXTENTS) died = new Extent(died.start(), free.getLast().end() - died.start());
+            part.died.remove(died);
+            if (snapshot > 0) {
+                period.born.outside(died).forEach(older -> addDied(snapshot - 1, older));
+                free.forEach(period.born::remove);
+            }
+            free.forEach(kept::remove);
+            free.forEach(freed);
+            owedBlocks = Math.max(0, owedBlocks - Extent.blocks(free));
+            return Math.max(1, free.size());
+        }
+        if (snapshot > 0 && !part.born.isEmpty()) {
+            var born = part.born.firstFit(1, 0);
+            part.born.remove(born);
+            period.born.add(born);
+            return 1;
+        }
+        period.deleted.removeFirst();
         if (snapshot < count()) {
             var next = periods.get(snapshot);
-            next.uniqueBlocks = bornJustBefore(snapshot, next.died) + (snapshot == 0 ? 0 : next.uniqueBlocks);
+            next.formerUniqueBlocks = uniqueBlocks(snapshot);
+            next.uniqueBlocks = next.countedEnd = 0;
         }
-        var free = after.died;
-        if (snapshot > 0) {
-            var before = periods.get(snapshot - 1);
-            free = common(after.died, before.born);
-            free.forEach(before.born::remove);
-            free.forEach(after.died::remove);
-            before.uniqueBlocks += bornJustBefore(snapshot - 1, after.died);
-            before.born = joined(before.born, after.born);
-            before.died = joined(before.died, after.died);
-        }
-        free.forEach(kept::remove);
-        return free;
+        return 0;
     }
 
+    private int countSome(int snapshot) {
+        var period = periods.get(snapshot);
+        var died = period.died.within(period.countedEnd, Long.MAX_VALUE, BATCH_EXTENTS);
+        died.forEach(extent -> period.uniqueBlocks += bornJustBefore(snapshot, extent.start(), extent.end()));
+        period.countedEnd = died.size() < BATCH_EXTENTS ? Long.MAX_VALUE : died.getLast().end();
+        return died.size();
+    }
+
+    /// The stored form has no deleted snapshots, so [#reclaim] must have ended.
     public StoredSnapshots.Blocks store(int snapshot) {
         var period = periods.get(snapshot);
         return StoredSnapshots.Blocks.newBuilder().setBorn(period.born.encoded()).setDied(period.died.encoded()).build();
@@ -125,7 +195,7 @@ public final class SnapshotBlocks {
         var period = new Period();
         period.born = ExtentSet.decode(stored.getBorn());
         period.died = ExtentSet.decode(stored.getDied());
-        period.uniqueBlocks = bornJustBefore(count(), period.died);
+        period.died.forEach((start, count) -> period.uniqueBlocks += bornJustBefore(count(), start, start + count));
         period.died.forEach(kept::add);
         periods.add(period);
     }

@@ -42,6 +42,7 @@ public final class SpacePools {
     private final TreeMap<HolderId, Share> shares = new TreeMap<>();
     private long metadataUsed;
     private long dataUsed;
+    private long deletionExtentsMax = Long.MAX_VALUE;
     private final SnapshotBlocks metadataSnapshots = new SnapshotBlocks(), dataSnapshots = new SnapshotBlocks();
 
     /// A fresh volume: everything from the first usable block on is free.
@@ -315,12 +316,26 @@ public final class SpacePools {
 
     /// @param index counted from the oldest
     public void deleteSnapshot(int index) {
-        var metadata = metadataSnapshots.delete(index);
-        metadata.forEach(metadataFreed::add);
-        metadataUsed -= metadata.blocks();
-        var data = dataSnapshots.delete(index);
-        data.forEach(dataFree::add);
-        dataUsed -= data.blocks();
+        metadataSnapshots.delete(index);
+        // Runs have few extents, and the next snapshot may need their room.
+        metadataSnapshots.reclaim(Long.MAX_VALUE, extent -> metadataUsed -= addAll(metadataFreed, List.of(extent)));
+        boolean waits = dataSnapshots.isReclaiming();
+        dataSnapshots.delete(index);
+        if (!waits) reclaim(deletionExtentsMax);
+    }
+
+    /// From now on a snapshot's deletion works on so many extents of data, and leaves the others to [#reclaim]. Only the server that
+    /// decides may ask for that: a replay frees all at once, so it finds every block free that this server has granted.
+    public void limitDeletions(long extentsMax) {
+        deletionExtentsMax = extentsMax;
+    }
+
+    /// Goes on with the deletion of snapshots.
+    public void reclaim(long extentsMax) {
+        dataSnapshots.reclaim(extentsMax, extent -> {
+            dataFree.add(extent);
+            dataUsed -= extent.count();
+        });
     }
 
     /// The holder gives blocks of its share back. No manifest has ever named them, so they can be granted at once.

@@ -63,6 +63,8 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     /// A snapshot is taken when the events since the last one outweigh it, so that writing snapshots costs at most as much
     /// as writing events; and not before there is so much of them. Replaying as much takes less than starting a JVM.
     private static final long SNAPSHOT_AFTER_BYTES_MIN = 4 << 20;
+    /// See [ServerState#isReclaiming].
+    private static final long SNAPSHOT_DELAY_BYTES_MAX = 64 << 20;
     private static final int EVENT_OVERHEAD_BYTES = 100;
     /// What else an event takes in each slot's heap. Its part of a flushed sector is more than that.
     private static final int EVENT_HEAP_BYTES = 300;
@@ -150,7 +152,8 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     @Override
     public boolean shouldSnapshot(ServerState state, ServerEvent event, long sequenceNr) {
         return appending.reachesSlots() && (adopted != null || snapshotSaved.isDone() && bytesSinceSnapshot > SNAPSHOT_AFTER_BYTES_MIN
-                && bytesSinceSnapshot + eventsSinceSnapshot * EVENT_HEAP_BYTES > snapshotBytes);
+                && bytesSinceSnapshot + eventsSinceSnapshot * EVENT_HEAP_BYTES > snapshotBytes
+                        + (state.isReclaiming() ? SNAPSHOT_DELAY_BYTES_MAX : 0));
     }
 
     @Override

@@ -236,7 +236,13 @@ public final class ServerState {
 
     // ---- snapshots
 
+    /// Whether [#snapshot] would first have to free the blocks of a deleted snapshot. A checkpoint that can wait should.
+    public boolean isReclaiming() {
+        return geometry != null && pools.dataSnapshots().isReclaiming();
+    }
+
     public ServerSnapshot snapshot() {
+        if (isReclaiming()) pools.reclaim(Long.MAX_VALUE);
         var snapshot = ServerSnapshot.newBuilder().setEventNr(eventNr).setTerm(term).setSlot(slot).setSeqEnd(seqEnd)
                 .setNextInodeGroup(nextInodeGroup).addAllTotals(totals.messages()).setTotalsMended(totalsMended)
                 .addAllLimits(limits.messages()).setLimitsSet(limits.setBy()).setClockSeconds(clockSeconds).setManifest(runs.manifest())

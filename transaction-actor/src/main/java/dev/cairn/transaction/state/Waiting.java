@@ -14,7 +14,7 @@ public enum Waiting {
     /// Data blocks, which a commit brings, or the discarding of freed ones.
     SPACE("free data blocks"),
     /// An archive's agent, which frees data blocks because the volume is full.
-    FREED("data blocks that an archive's agent or another mount is freeing"),
+    FREED("data blocks that a snapshot's deletion, an archive's agent or another mount is freeing"),
     /// Merging, which the mount is outrunning.
     MERGE("merging, which it is outrunning"),
     SERVER("the server"),

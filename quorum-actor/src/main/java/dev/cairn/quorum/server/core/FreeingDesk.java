@@ -53,13 +53,13 @@ final class FreeingDesk {
         freedNanos = nowNanos;
     }
 
-    /// A refill for the mount, which also says whether blocks are on their way from an agent or another mount.
+    /// A refill for the mount, which also says whether blocks are on their way from an agent, another mount or a deleted snapshot.
     SpaceGrant grant(DecisionDraft draft, long rid, boolean metadata, boolean data, long dataWanted, long nowNanos) {
         var grant = draft.refill(rid, metadata, data, dataWanted);
         boolean recalls = grant.getDataLow() && anotherMountHasFreed(rid);
         if (!recalls || grant.getDataCount() > 0) recalledNanos.remove(rid);
         boolean returns = recalls && nowNanos - recalledNanos.computeIfAbsent(rid, _ -> nowNanos) < PATIENCE.toNanos();
-        return grant.setDataComes(comes(nowNanos) || returns).build();
+        return grant.setDataComes(comes(nowNanos) || returns || (grant.getDataLow() && state.pools().dataSnapshots().isFreeing())).build();
     }
 
     /// Only blocks that a mount has freed keep its share above the target. It gives them back when another mount is short.

@@ -129,6 +129,7 @@ public final class ServerCore {
         formats.startTerm(draft, geometry);
         state.takeDelta();     // what the replay collected
         draft.skipReservedSeqs();
+        snapshots.startTerm();
         locks.startTerm(draft);
         leases.startTerm(nowNanos);
         parking.startTerm(leases, nowNanos);
@@ -316,6 +317,7 @@ public final class ServerCore {
             leases.fenceAll(draft, nowNanos);
             handovers.fenceAll(draft, nowNanos);
         }
+        snapshots.reclaim(draft);
         chunks.tick(draft, nowNanos);
         mounts.endFenced(draft);
         parking.tick(draft, nowNanos);

@@ -31,6 +31,7 @@ final class SnapshotDesk {
     static final int SNAPSHOTS_MAX = 256;
     /// A page fits the answer to an ioctl.
     private static final int PAGE_ROWS = 40;
+    static final int RECLAIMED_EXTENTS_PER_STEP = 4096;
     private static final String NEEDS_FORMAT = "snapshots need format 3: run 'cairn upgrade DIR' first";
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9@_][A-Za-z0-9@_.:+-]{0,63}");
 
@@ -41,6 +42,17 @@ final class SnapshotDesk {
     SnapshotDesk(ServerState state, LongSupplier horizon) {
         this.state = state;
         this.horizon = horizon;
+    }
+
+    void startTerm() {
+        state.pools().limitDeletions(RECLAIMED_EXTENTS_PER_STEP);
+    }
+
+    /// Frees the next blocks of deleted snapshots.
+    void reclaim(DecisionDraft draft) {
+        long freeBlocks = state.pools().dataFree().blocks();
+        state.pools().reclaim(RECLAIMED_EXTENTS_PER_STEP);
+        if (state.pools().dataFree().blocks() > freeBlocks) draft.pushGrowth();
     }
 
     SnapshotList list(GetSnapshots asked) {

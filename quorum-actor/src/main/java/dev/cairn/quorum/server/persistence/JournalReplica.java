@@ -81,15 +81,17 @@ final class JournalReplica {
     ///
     /// @param image of the state at `eventNr`, which has exactly the events that were added
     /// @param ended runs when the write has ended
-    void catchUp(long eventNr, Supplier<ServerSnapshot> image, Runnable ended) {
+    /// @param isImageCostly the daily renewal waits
+    void catchUp(long eventNr, Supplier<ServerSnapshot> image, boolean isImageCostly, Runnable ended) {
         long nowNanos = node.time.nowNanos();
         if (!writing.isDone() || writing.isCompletedExceptionally()) {
             return;
         }
         var record = JournalRecord.newBuilder().addAllEvents(pending).build();
         long recordBytes = record.getSerializedSize();
+        boolean renews = !isImageCostly && nowNanos - begunNanos > RENEW_EVERY.toNanos();
         if (next != null ? !next.hasRoomFor(sinceImage.size() + recordBytes)
-                : log == null || nowNanos - begunNanos > RENEW_EVERY.toNanos() || !log.hasRoomFor(recordBytes + reserveBytes)) {
+                : log == null || renews || !log.hasRoomFor(recordBytes + reserveBytes)) {
             begunNanos = nowNanos;
             var state = image.get();
             start(eventNr, ended, () -> {

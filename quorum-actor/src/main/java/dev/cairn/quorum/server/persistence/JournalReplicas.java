@@ -71,7 +71,7 @@ final class JournalReplicas {
     void catchUp(ServerState state, LongPredicate isDue) {
         for (var replica : open.values()) {
             if (isDue.test(replica.durableEventNr())) {
-                replica.catchUp(state.eventNr(), () -> imageOf(state), writeEnded);
+                replica.catchUp(state.eventNr(), () -> imageOf(state), state.isReclaiming(), writeEnded);
             }
         }
     }

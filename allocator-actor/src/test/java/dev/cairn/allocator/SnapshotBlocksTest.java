@@ -1,0 +1,83 @@
+package dev.cairn.allocator;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.block.Extent;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.List;
+import java.util.SplittableRandom;
+import java.util.stream.IntStream;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/// Plays one history on pools that delete snapshots in slices, on pools that replay it, and on a bitmap for each snapshot.
+class SnapshotBlocksTest {
+    private static final int BLOCKS = 2000;
+    private static final HolderId MOUNT = HolderId.mount(1);
+
+    private final SpacePools sliced = new SpacePools(1000, 0, BLOCKS, 0);
+    private final SpacePools replayed = new SpacePools(1000, 0, BLOCKS, 0);
+    private final List<SpacePools> both = List.of(sliced, replayed);
+    private final BitSet live = new BitSet();
+    private final List<BitSet> snapshots = new ArrayList<>();
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2, 3, 4})
+    void a_deletion_in_slices_ends_as_its_replay_does(int seed) {
+        var random = new SplittableRandom(seed);
+        both.forEach(pools -> pools.join(MOUNT));
+        sliced.limitDeletions(3);
+        int unfinished = 0;
+        for (int step = 1; step <= 400; step++) {
+            int changes = random.nextInt(10) == 0 ? 600 : 10;
+            random.ints(changes, 0, BLOCKS - 4).forEach(block -> change(new Extent(block, 1 + random.nextInt(seed))));
+            if (random.nextInt(6) >= snapshots.size()) {
+                snapshots.add((BitSet) live.clone());
+                both.forEach(SpacePools::createSnapshot);
+            } else if (random.nextBoolean()) {
+                int index = random.nextInt(snapshots.size());
+                snapshots.remove(index);
+                both.forEach(pools -> pools.deleteSnapshot(index));
+            }
+            sliced.reclaim(step % 40 == 0 ? Long.MAX_VALUE : random.nextInt(40));
+            unfinished += sliced.dataSnapshots().isReclaiming() ? 1 : 0;
+            compare(step % 40 == 0);
+        }
+        assertThat(unfinished).isGreaterThan(50);
+    }
+
+    private void change(Extent blocks) {
+        if (sliced.dataFree().contains(blocks)) {
+            live.set((int) blocks.start(), (int) blocks.end());
+            both.forEach(pools -> pools.grant(MOUNT, List.of(), List.of(blocks)));
+            both.forEach(pools -> pools.useData(MOUNT, blocks));
+        } else if (live.nextClearBit((int) blocks.start()) >= blocks.end()) {
+            live.clear((int) blocks.start(), (int) blocks.end());
+            both.forEach(pools -> pools.freeDataInto(MOUNT, blocks));
+            var freed = sliced.dataShare(MOUNT).toList();
+            assertThat(replayed.dataShare(MOUNT).toList()).isEqualTo(freed);
+            both.forEach(pools -> freed.forEach(extent -> pools.returnData(MOUNT, extent)));
+        }
+    }
+
+    private int usedWithout(int snapshot) {
+        var used = (BitSet) live.clone();
+        IntStream.range(0, snapshots.size()).filter(index -> index != snapshot).mapToObj(snapshots::get).forEach(used::or);
+        return used.cardinality();
+    }
+
+    private void compare(boolean finished) {
+        long free = BLOCKS - usedWithout(-1);
+        assertThat(replayed.dataFree().blocks()).isEqualTo(free);
+        assertThat(sliced.dataFree().blocks()).isBetween(finished ? free : 0, sliced.dataSnapshots().isFreeing() ? free - 1 : free);
+        for (int index = 0; index < snapshots.size(); index++) {
+            long unique = usedWithout(-1) - usedWithout(index);
+            assertThat(replayed.dataSnapshots().uniqueBlocks(index)).isEqualTo(unique);
+            assertThat(sliced.dataSnapshots().uniqueBlocks(index)).isBetween(finished ? unique : 0, unique);
+            if (finished) {
+                assertThat(sliced.dataSnapshots().store(index)).isEqualTo(replayed.dataSnapshots().store(index));
+            }
+        }
+    }
+}
