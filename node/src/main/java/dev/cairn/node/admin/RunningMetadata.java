@@ -17,7 +17,7 @@ final class RunningMetadata {
     /// The node itself as a reader of a device; no mount has this rid.
     private static final DeviceUser NODE = new DeviceUser(0, 0);
     private static final Duration ASK_EVERY = Duration.ofMillis(250);
-    /// Every read waits a little for its disk, and the server answers nobody while it encodes the map of a large volume.
+    /// Every read waits a little for its disk, which is no sign of a newer map.
     private static final Duration ASK_WHILE_READING = Duration.ofSeconds(5);
     private static final Duration PATIENCE = Duration.ofSeconds(20);
 
@@ -42,7 +42,7 @@ final class RunningMetadata {
         long nowNanos = System.nanoTime();
         boolean stuck = io.waits().stream().anyMatch(wait -> nowNanos - wait.sinceNanos() > ASK_EVERY.toNanos());
         if (nowNanos - askedNanos > (stuck ? ASK_EVERY : ASK_WHILE_READING).toNanos()) {
-            chunks.follow(server.manage(ManageCopies.newBuilder().setWantsMap(true).build(), PATIENCE).getMap());
+            chunks.follow(server.manage(ManageCopies.newBuilder().setWantsMap(true).setWithoutDataChunks(true).build(), PATIENCE).getMap());
             askedNanos = System.nanoTime();
         }
         return io.waits().stream().anyMatch(wait -> askedNanos - wait.sinceNanos() > PATIENCE.toNanos());

@@ -88,6 +88,11 @@ public final class ChunkMap {
             throw new IllegalStateException("version %d of the chunk map follows version %d".formatted(delta.getVersion(), version));
         }
         version = delta.getVersion();
+        change(delta);
+    }
+
+    /// Leaves the version as it is.
+    void change(ChunkMapDelta delta) {
         if (delta.hasPolicy()) {
             policy = delta.getPolicy();
         }
@@ -139,7 +144,7 @@ public final class ChunkMap {
         }
     }
 
-    private void clear(Copy copy, Extent blocks) {
+    void clear(Copy copy, Extent blocks) {
         var set = missing.get(copy);
         if (set != null) {
             set.exclude(blocks);
@@ -153,9 +158,13 @@ public final class ChunkMap {
         return space == Role.METADATA ? metadata : data;
     }
 
-    public ChunkMapDelta toMessage() {
-        var whole = ChunkMapDelta.newBuilder().setVersion(version).setWhole(true).setPolicy(policy).addAllDevices(devices.values())
+    ChunkMapDelta.Builder withoutChunks() {
+        return ChunkMapDelta.newBuilder().setVersion(version).setWhole(true).setPolicy(policy).addAllDevices(devices.values())
                 .setNextDeviceNr(nextDeviceNr);
+    }
+
+    public ChunkMapDelta toMessage() {
+        var whole = withoutChunks();
         for (var space : Role.values()) {
             chunks(space).forEach(chunk -> whole.addChunks(chunk.toMessage()));
         }
@@ -236,6 +245,12 @@ public final class ChunkMap {
     /// In the order of their blocks.
     public Collection<Chunk> chunks(Role space) {
         return Collections.unmodifiableCollection(space(space).values());
+    }
+
+    /// From the chunk that has this block on, or else from the next one.
+    Collection<Chunk> chunksFrom(Role space, long block) {
+        var first = chunkAt(space, block);
+        return space(space).tailMap(first == null ? block : first.blocks().start()).values();
     }
 
     public int chunkCount() {

@@ -12,6 +12,7 @@ import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.replication.io.MountChunks;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.MapPages;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -35,6 +36,7 @@ final class MapFollower {
     private final Effects effects;
     private final ServerSession session;
     private final RoundFollower rounds;
+    private final MapPages pages = new MapPages();
     private boolean asking;
     private boolean flushing;
     private boolean copying;
@@ -64,6 +66,10 @@ final class MapFollower {
                 message.getMapDelta().getDevicesList().forEach(this::logChange);
             }
             chunks.follow(message.getMapDelta());
+            pages.follow(message.getMapDelta());
+        }
+        if (message.getReply().getMapFollowed().hasPage()) {
+            pages.receive(message.getReply().getMapFollowed().getPage()).ifPresent(chunks::follow);
         }
         if (message.getReply().getMapFollowed().hasMap()) {
             chunks.follow(message.getReply().getMapFollowed().getMap());
@@ -116,6 +122,9 @@ final class MapFollower {
                 .addAllVerified(chunks.takeVerified()).addAllDamaged(chunks.takeDamage()).addAllSalvage(chunks.takeSalvage())
                 .setClaimsJob(mayClaim && !copying && chunks.look(MapFollower::hasWork))
                 .setInUse(chunks.takeInUse() && chunks.look(MapFollower::hasWork));
+        if (follow.getWantsMap()) {
+            follow.setMapPosition(pages.position());
+        }
         if (endedJob != null) {
             follow.setEnded(endedJob);
             endedJob = null;

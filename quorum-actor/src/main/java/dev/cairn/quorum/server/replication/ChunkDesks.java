@@ -8,6 +8,7 @@ import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.decision.NodeTable;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.MapPages;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.function.LongPredicate;
@@ -92,9 +93,19 @@ public final class ChunkDesks {
             copies.claim(rid, nowNanos).ifPresent(job -> answer.setJob(job.toBuilder().setVerifiedLater(verification.isPossible())));
         }
         if (follow.getWantsMap()) {
-            answer.setMap(maps.map().toMessage());
+            addMap(answer, follow);
         }
         draft.reply(request, ServerReply.newBuilder().setMapFollowed(answer));
+    }
+
+    /// A mount of version 0.5 knows no pages.
+    private void addMap(MapFollowed.Builder answer, FollowMap follow) {
+        var page = MapPages.page(maps.map(), follow.getMapPosition(), follow.hasMapPosition() ? MapPages.PAGE_ENTRIES : Integer.MAX_VALUE);
+        if (page.getPosition() == 0 && page.getNextPosition() == 0) {
+            answer.setMap(page.getPart());
+        } else {
+            answer.setPage(page);
+        }
     }
 
     /// The mounts that repair waits for. Only owned devices can fence a mount without an operator, so nobody else is given up for it.

@@ -18,6 +18,7 @@ import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.MapPages;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.RebuildRoom;
 import dev.cairn.replication.planner.Spread;
@@ -73,7 +74,7 @@ public final class OperatorDesk {
                 report.getJournalBuilder().clearEpochs();
             }
             if (order.getWantsMap()) {
-                report.setMap(maps.map().toMessage());
+                report.setMap(order.getWithoutDataChunks() ? MapPages.withoutData(maps.map()) : maps.map().toMessage());
             }
             draft.reply(request, ServerReply.newBuilder().setCopiesReport(report));
         } catch (Refusal e) {
