@@ -12,8 +12,10 @@ import org.jspecify.annotations.NullMarked;
 /// changed, so a checkpoint shares it instead of copying it.
 @NullMarked
 final class LeafGroup {
-    /// Packing copies the whole group, and an open leaf takes five times the memory.
-    private static final int OPEN_MAX = 8;
+    /// Packing copies the whole group, and an open leaf takes five times the memory and is encoded for each checkpoint.
+    private static final int OPEN_MAX = 4;
+    private static final int PACKED_LEAVES_MIN = 9;
+    private static final long UNKNOWN = -1;
     private static final int VARINT_BYTES_MAX = 9;
     private static final long[] PACKED = {};
     private static final byte[] NO_BYTES = {};
@@ -26,8 +28,9 @@ final class LeafGroup {
     private long[][] leaves = new long[1][];
     private int openedCount;
     private byte[] packed = NO_BYTES;
-    // Of packed leaves: their blocks, and their place in `packed`. The gap before a leaf's first extent may be out of date there.
+    /// That of an open leaf is unknown from a change to the next question.
     private long[] blockSums = new long[1];
+    // Of packed leaves: their place in `packed`. The gap before a leaf's first extent may be out of date there.
     private int[] fromBytes = new int[1];
     private int[] toBytes = new int[1];
 
@@ -54,12 +57,13 @@ final class LeafGroup {
         return leaves[at] == PACKED;
     }
 
-    /// The caller may change the leaf until the group is packed.
+    /// The caller may change the leaf until it asks for its blocks, or the group is packed.
     long[] open(int at) {
         if (isPacked(at)) {
             leaves[at] = unpack(at, new long[2 * sizes[at]]);
             openedCount++;
         }
+        blockSums[at] = UNKNOWN;
         return leaves[at];
     }
 
@@ -71,6 +75,7 @@ final class LeafGroup {
     void put(int at, long[] leaf, int size) {
         makeRoom(at + 1);
         leaves[at] = leaf;
+        blockSums[at] = UNKNOWN;
         sizes[at] = (byte) size;
         firsts[at] = leaf[0];
         largests[at] = ExtentTree.largestOf(leaf, size);
@@ -126,7 +131,10 @@ final class LeafGroup {
     }
 
     long blocks(int at) {
-        return isPacked(at) ? blockSums[at] : blocksOf(leaves[at], 0, sizes[at]);
+        if (blockSums[at] == UNKNOWN) {
+            blockSums[at] = blocksOf(leaves[at], 0, sizes[at]);
+        }
+        return blockSums[at];
     }
 
     static long blocksOf(long[] leaf, int from, int to) {
@@ -143,7 +151,7 @@ final class LeafGroup {
         if (openedCount <= OPEN_MAX) {
             return;
         }
-        if (count > OPEN_MAX) {
+        if (count >= PACKED_LEAVES_MIN) {
             var encoder = new Encoder();
             var ends = new int[fromBytes.length];
             encoder.add(this, ends);
@@ -209,12 +217,12 @@ final class LeafGroup {
 
         private int addOpen(LeafGroup group, int at, int[] endBytes) {
             long[] leaf = group.leaves[at];
+            flush();
             for (int k = 0; k < 2 * group.sizes[at]; k++) {
                 add(leaf[k] - lastBlock);
                 lastBlock = leaf[k];
             }
-            flush();
-            endBytes[at] = doneBytes;
+            endBytes[at] = doneBytes + bufferedBytes;
             return at + 1;
         }
 
@@ -234,7 +242,9 @@ final class LeafGroup {
         }
 
         private void flush() {
-            pieces.add(ByteString.copyFrom(buffer, 0, bufferedBytes));
+            if (bufferedBytes > 0) {
+                pieces.add(ByteString.copyFrom(buffer, 0, bufferedBytes));
+            }
             doneBytes += bufferedBytes;
             bufferedBytes = 0;
         }

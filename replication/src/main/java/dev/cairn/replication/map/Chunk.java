@@ -40,7 +40,7 @@ public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> lea
     }
 
     public boolean hasFragments() {
-        return copies.stream().anyMatch(Copy::isFragment);
+        return hasOtherCodeThan(1);
     }
 
     /// The most blocks that share a sector in one of the copies.
@@ -54,7 +54,12 @@ public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> lea
 
     /// Whether some copy belongs to another code than the one with this k.
     public boolean hasOtherCodeThan(int k) {
-        return copies.stream().anyMatch(copy -> copy.k() != k);
+        for (var copy : copies) {
+            if (copy.k() != k) {
+                return true;
+            }
+        }
+        return false;
     }
 
     public boolean isOn(int deviceNr) {

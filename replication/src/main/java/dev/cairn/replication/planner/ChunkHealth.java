@@ -7,7 +7,9 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.IdentityHashMap;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.NullMarked;
 
 /// Classifies chunks by the places of their copies. Filling the copies is the business of repair.
@@ -35,10 +37,13 @@ final class ChunkHealth {
     final boolean converts;
     private final ChunkMap map;
     private final Spread spread;
+    /// A step asks several times for each chunk.
+    private final Map<Chunk, Boolean> regularity;
 
     ChunkHealth(ChunkMap map, Spread spread) {
         this.map = map;
         this.spread = spread;
+        regularity = new IdentityHashMap<>(map.chunkCount());
         converts = map.chunks(Role.DATA).stream().anyMatch(chunk -> chunk.hasOtherCodeThan(spread.layout(Role.DATA).k()));
     }
 
@@ -100,6 +105,10 @@ final class ChunkHealth {
 
     /// Whether the chunk has exactly the copies that the usable devices allow, so that no handler would change it.
     boolean isRegular(Chunk chunk) {
+        return regularity.computeIfAbsent(chunk, this::hasRightCopies);
+    }
+
+    private boolean hasRightCopies(Chunk chunk) {
         var copies = chunk.copies();
         var layout = layout(chunk);
         return chunk.leaving().isEmpty() && copies.size() == layout.copies() && copies.stream().allMatch(copy -> mayStay(copy, chunk))

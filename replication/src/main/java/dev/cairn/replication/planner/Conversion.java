@@ -11,6 +11,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalLong;
 import java.util.function.Predicate;
 import java.util.function.ToLongFunction;
 import org.jspecify.annotations.NullMarked;
@@ -18,7 +19,7 @@ import org.jspecify.annotations.NullMarked;
 /// Gives chunks of another code the copies of the policy's code, during one step of [Placement]. The former copies leave.
 ///
 /// A chunk needs room for both codes until the new one is verified. So the conversion goes in **rounds**, which take half of the free
-/// room and leave the other half to writers. The map is its only state.
+/// room and leave the other half to writers. The map is its only stored state.
 @NullMarked
 final class Conversion {
     /// A round begins when the last one holds less than this part of the free room, so an unreadable chunk stops no other one.
@@ -27,6 +28,7 @@ final class Conversion {
     private static final int ROUNDS_MAX = 256;
 
     private final StepDraft draft;
+    private final PlanningPass pass;
     private final Room room;
     private final Layout layout;
     private final List<Piece> pieces;
@@ -37,8 +39,9 @@ final class Conversion {
     /// The room that the new code cannot use, because some machines or disks are too large for the others.
     private final long idleUnits;
 
-    Conversion(StepDraft draft, List<Piece> all, Predicate<Chunk> isRegular) {
+    Conversion(StepDraft draft, PlanningPass pass, List<Piece> all, Predicate<Chunk> isRegular) {
         this.draft = draft;
+        this.pass = pass;
         this.isRegular = isRegular;
         room = draft.room;
         layout = draft.spread.layout(Role.DATA);
@@ -68,6 +71,10 @@ final class Conversion {
     /// @param freeBytes of data, in the whole volume
     /// @return false when the conversion stands still for lack of room
     boolean advance(long freeBytes) {
+        if (pass.roundUnitsLeft.isPresent()) {
+            convert(pass.roundUnitsLeft.getAsLong());
+            return true;
+        }
         if (pending.isEmpty()) {
             draft.growData(Domain::projectedUnits);
             return true;
@@ -89,8 +96,8 @@ final class Conversion {
             // Writers soon get the new code, in chunks of its own length.
             draft.growData(domain -> domain.freeUnits);
         }
-        if (!draft.isFull() && !reclaim(roundUnits, neededUnits) && !evenOut() && beginRound(roundUnits)) {
-            draft.growData(domain -> domain.freeUnits);
+        if (!draft.isFull() && !reclaim(roundUnits, neededUnits) && !evenOut()) {
+            convert(Math.max(1, roundUnits / layout.copies()));
         }
         if (busyUnits == 0 && draft.changed.isEmpty() && sparesWouldHelp()) {
             // The free room only looks useful, as when metadata fills some of the disks.
@@ -140,12 +147,11 @@ final class Conversion {
 
     /// Takes the pieces from the domains with the least room, so that the next round finds room everywhere.
     ///
-    /// @return whether some piece has got new copies
-    private boolean beginRound(long roundUnits) {
+    /// @param copyUnits the length of each new copy, over all pieces
+    private void convert(long copyUnits) {
         var queues = new LinkedHashMap<Domain, Deque<Piece>>();
         pending.reversed().forEach(piece -> enqueue(queues, piece));
-        long leftUnits = Math.max(1, roundUnits / layout.copies());
-        int before = draft.changed.size();
+        long leftUnits = copyUnits;
         while (leftUnits > 0 && !queues.isEmpty() && !draft.isFull()) {
             var fullest = Collections.min(queues.entrySet(), Comparator.comparingLong(entry -> entry.getKey().projectedUnits()));
             var piece = fullest.getValue().poll();
@@ -163,9 +169,12 @@ final class Conversion {
                 draft.addCopies(piece, layout, places.get().devices());
                 draft.retire(piece, former);
                 leftUnits -= places.get().units();
+                pass.roundUnitsLeft = OptionalLong.of(leftUnits);
             }
         }
-        return draft.changed.size() > before;
+        if (pass.roundUnitsLeft.isPresent()) {
+            draft.growData(domain -> domain.freeUnits);
+        }
     }
 
     private void enqueue(Map<Domain, Deque<Piece>> queues, Piece piece) {

@@ -13,7 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeMap;
 
-/// Plans where chunks lie on owned devices, one step of the map at a time. The same state gives the same step. In this order it
+/// Plans where chunks lie on owned devices, in the steps of a [PlanningPass]. The same state gives the same steps. In this order it
 ///
 /// 1. gives each chunk its copies, the least protected first ([Reconciliation]). When room is lacking, **spare** chunks give up their
 ///    places: those are wholly free, and not needed for the share of metadata;
@@ -44,6 +44,7 @@ public final class Placement {
     /// See [Occupancy#compactedBytes].
     private final long compactedBytes;
     private final long dataLimitBytes;
+    private final boolean cutsGaps;
     private final List<Piece> pieces;
     private final Spares spares;
     private final ChunkHealth health;
@@ -55,6 +56,7 @@ public final class Placement {
         this.spread = spread;
         this.compactedBytes = compactedBytes;
         dataLimitBytes = RebuildRoom.dataLimitBytes(map.devices(), map.policy(), pools).orElse(Long.MAX_VALUE);
+        cutsGaps = !gaps.isEmpty();
         pieces = new ArrayList<>(Piece.of(map, pools, spread, Role.METADATA));
         Piece.of(map, pools, spread, Role.DATA).forEach(piece -> pieces.addAll(piece.cutAt(gaps)));
         health = new ChunkHealth(map, spread);
@@ -62,18 +64,18 @@ public final class Placement {
         spares.mark(metadataBlocksWanted(pools, spread));
     }
 
-    /// Plans for a volume that nobody compacts.
+    /// Plans for a volume that nobody compacts, and whose server nobody waits for.
     public static Step plan(ChunkMap map, SpacePools pools, long unixSeconds) {
-        return plan(map, pools, unixSeconds, Long.MAX_VALUE);
+        return plan(map, pools, unixSeconds, Long.MAX_VALUE, new PlanningPass(Integer.MAX_VALUE));
     }
 
-    public static Step plan(ChunkMap map, SpacePools pools, long unixSeconds, long compactedBytes) {
+    public static Step plan(ChunkMap map, SpacePools pools, long unixSeconds, long compactedBytes, PlanningPass pass) {
         var spread = new Spread(map.devices(), map.policy(), unixSeconds);
         if (spread.usable().isEmpty()) {
             return new Step(ChunkMapDelta.getDefaultInstance(), pools.end(Role.METADATA), pools.end(Role.DATA), false, false, 0,
                     CopiesReport.ConversionWait.FOR_DEVICES);
         }
-        return withGaps(map, pools, spread, compactedBytes).step();
+        return withGaps(map, pools, spread, compactedBytes).step(pass);
     }
 
     /// What a conversion lacks when the free blocks lie so scattered that a round would get next to no room.
@@ -183,14 +185,16 @@ public final class Placement {
         return Math.max(shareBytes / Role.METADATA.blockBytes(), 3 * pools.metadataUsedBlocks());
     }
 
-    private Step step() {
+    private Step step(PlanningPass pass) {
         long rebuildShortfallBytes = 0;
         boolean defersRebuild = false;
         if (pieces.stream().anyMatch(piece -> health.awaitsReturn(piece.chunk))) {
             defersRebuild = shortfallAfterCompactionBytes() > 0;
             rebuildShortfallBytes = shortfallBytes(neededBytes(Role.DATA) + spares.reserveForWriters(spread.dataCapacityBytes()));
         }
-        draft = new StepDraft(map, pools, spread, dataLimitBytes - dataBytes());
+        // The search for gaps costs as much as their handling, and each step would repeat it.
+        int handledMax = cutsGaps ? Integer.MAX_VALUE : pass.chunksPerStep(map, spread);
+        draft = new StepDraft(map, pools, spread, dataLimitBytes - dataBytes(), handledMax);
         removeEmptyDevices();
         // On a full volume a further replica of metadata would take the room with which the conversion makes more.
         boolean scarce = health.converts && mayConvert() && freeDataBytes() < 4 * neededBytes(Role.METADATA);
@@ -198,15 +202,16 @@ public final class Placement {
                 .toList();
         spares.enqueue(draft.room);
         var reconciliation = new Reconciliation(draft, health, spares, defersRebuild);
-        reconciliation.reconcile(irregular);
-        boolean lacksRoom = reconciliation.lacksRoom;
+        reconciliation.reconcile(irregular.stream().filter(piece -> !pass.hasHandled(piece.chunk)).toList());
+        pass.lacksRoom |= reconciliation.lacksRoom;
+        boolean lacksRoom = pass.lacksRoom;
         long metadataEnd = pools.end(Role.METADATA);
-        if (spread.isAllIn() && !draft.waitsForRoom) {
+        if (spread.isAllIn() && !draft.waitsForRoom && !draft.isFull()) {
             var metadata = new MetadataPlacement(draft, spares);
             metadataEnd = metadata.grow(pools, scarce ? 3 * pools.metadataUsedBlocks() : metadataBlocksWanted(pools, spread));
             metadata.gather(pieces, health::isRegular);
         }
-        var conversionWait = placeData(lacksRoom);
+        var conversionWait = placeData(pass);
         for (var piece : draft.changed) {
             draft.change.addChunks(piece.chunk.toMessage());
             if (!piece.free) {
@@ -217,8 +222,10 @@ public final class Placement {
         boolean unfinished = lacksRoom || health.converts || bytesBeyondLimit() > 0
                 || map.devices().stream().anyMatch(ChunkHealth::leavesMap)
                 || irregular.stream().anyMatch(piece -> piece.chunk.copies().size() > spread.copies(piece.chunk.space()));
-        return new Step(draft.change.build(), metadataEnd, draft.dataAddresses.end, unfinished, lacksRoom,
+        var step = new Step(draft.change.build(), metadataEnd, draft.dataAddresses.end, unfinished, lacksRoom,
                 lacksRoom ? rebuildShortfallBytes : 0, health.converts ? conversionWait : CopiesReport.ConversionWait.FOR_NOTHING);
+        pass.record(draft, step);
+        return step;
     }
 
     private boolean isMirroredMetadata(Chunk chunk) {
@@ -227,18 +234,18 @@ public final class Placement {
     }
 
     /// Gives the remaining room to a conversion, or to new chunks.
-    private CopiesReport.ConversionWait placeData(boolean lacksRoom) {
+    private CopiesReport.ConversionWait placeData(PlanningPass pass) {
         if (!spread.isAllIn() || !spread.layout(Role.DATA).isComplete()) {
             return CopiesReport.ConversionWait.FOR_DEVICES;
         }
-        if (draft.waitsForRoom) {
+        if (draft.waitsForRoom || draft.isFull()) {
             return CopiesReport.ConversionWait.FOR_NOTHING;
         }
         shrinkToLimit();
-        if (!health.converts || lacksRoom || !mayConvert()) {
+        if (!health.converts || pass.lacksRoom || !mayConvert()) {
             Rebalancing.forGrowth(draft).moveChunks(pieces, health::isRegular);
             draft.growData(Domain::projectedUnits);
-        } else if (new Conversion(draft, pieces, health::isRegular).advance(freeDataBytes())) {
+        } else if (new Conversion(draft, pass, pieces, health::isRegular).advance(freeDataBytes())) {
             return CopiesReport.ConversionWait.FOR_NOTHING;
         }
         Rebalancing.evenOutMetadata(draft, pieces, pools.policy().metadataBlocks() * Role.METADATA.blockBytes(), health::isRegular);

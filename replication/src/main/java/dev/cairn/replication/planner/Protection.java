@@ -20,23 +20,26 @@ public final class Protection {
     private final ChunkMap map;
     private final SpacePools pools;
     private final Spread spread;
+    private final MissingSums sums;
     private final boolean withUsage;
     private final Map<Integer, CopiesReport.Device.Builder> devices = new LinkedHashMap<>();
     private final Map<Integer, String> drives = new HashMap<>();
     private final CopiesReport.Builder report = CopiesReport.newBuilder().setFewestMachines(Integer.MAX_VALUE)
             .setFewestDisks(Integer.MAX_VALUE).setFewestMetadataCopies(Integer.MAX_VALUE);
 
-    private Protection(ChunkMap map, SpacePools pools, Spread spread, boolean withUsage) {
+    private Protection(ChunkMap map, SpacePools pools, Spread spread, MissingSums sums, boolean withUsage) {
         this.map = map;
         this.pools = pools;
         this.spread = spread;
+        this.sums = sums;
         this.withUsage = withUsage;
         map.devices().forEach(device -> drives.put(device.getNr(), Spread.drive(device)));
     }
 
     /// @param withUsage also count the used bytes of each device
-    public static CopiesReport.Builder report(ChunkMap map, SpacePools pools, Spread spread, boolean withUsage) {
-        return new Protection(map, pools, spread, withUsage).report();
+    public static CopiesReport.Builder report(ChunkMap map, SpacePools pools, Spread spread, MissingSums sums, boolean withUsage) {
+        sums.beginCount();
+        return new Protection(map, pools, spread, sums, withUsage).report();
     }
 
     private CopiesReport.Builder report() {
@@ -61,11 +64,7 @@ public final class Protection {
     }
 
     private long usedBytes(Role space, List<Extent> extents) {
-        long blocks = 0;
-        for (var extent : extents) {
-            blocks += extent.count() - pools.freeBlocks(space, extent);
-        }
-        return blocks * space.blockBytes();
+        return MissingSums.usedBlocks(pools, space, extents) * space.blockBytes();
     }
 
     private void count(Chunk chunk) {
@@ -78,7 +77,7 @@ public final class Protection {
         for (var copy : chunk.copies()) {
             var device = devices.get(copy.device());
             long missingBytes = map.missesAny(copy, blocks)
-                    ? usedBytes(space, map.missing(copy).within(blocks.start(), blocks.end(), Integer.MAX_VALUE)) : 0;
+                    ? sums.usedBlocks(pools, copy, map.missing(copy), blocks) * space.blockBytes() : 0;
             device.setPlacedBytes(device.getPlacedBytes() + copy.bytes(blocks.count()))
                     .setMissingBytes(device.getMissingBytes() + (chunk.leaving().contains(copy) ? 0 : missingBytes / copy.k()));
             if (withUsage) {
@@ -118,7 +117,7 @@ public final class Protection {
 
     /// A chunk that is being converted needs the protection of either code.
     private boolean areEnough(Chunk chunk, List<Copy> copies) {
-        return chunk.copies().stream().map(Copy::k)
+        return chunk.copies().stream().map(Copy::k).distinct()
                 .anyMatch(k -> spread.layout(chunk.space(), k).protects(copies, spread.fatalDisksRequired(chunk.space(), k)));
     }
 }

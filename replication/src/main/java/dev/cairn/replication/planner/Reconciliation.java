@@ -47,6 +47,9 @@ final class Reconciliation {
             var piece = queue.removeFirst();
             if (!piece.chunk.copies().isEmpty()) {
                 handle(piece);
+                if (!piece.changed) {
+                    draft.unchanged.add(piece);
+                }
             }
         }
     }

@@ -34,6 +34,7 @@ public final class Spread {
 
     private final CopyPolicy policy;
     final long unixSeconds;
+    private final long rebuildAfterSeconds;
     private final Map<Integer, VolumeDevice> usable = new TreeMap<>();
     private final Map<Integer, String> machines = new HashMap<>();
     private final Map<Integer, String> drives = new HashMap<>();
@@ -47,6 +48,7 @@ public final class Spread {
     public Spread(Collection<VolumeDevice> devices, CopyPolicy policy, long unixSeconds) {
         this.policy = policy;
         this.unixSeconds = unixSeconds;
+        rebuildAfterSeconds = effective(policy).getRebuildAfterSeconds();
         var staying = devices.stream().filter(device -> !device.getRemoving()).toList();
         // Copies on the partitions of an only disk still help against bad sectors.
         boolean byDrive = staying.stream().map(Spread::drive).distinct().count() > 1;
@@ -124,7 +126,7 @@ public final class Spread {
     /// For a device that is out.
     public long secondsToRebuild(VolumeDevice device) {
         return device.getLostInVersion() > device.getSinceVersion() ? 0
-                : Math.max(0, device.getOutSinceUnixSeconds() + effective(policy).getRebuildAfterSeconds() - unixSeconds);
+                : Math.max(0, device.getOutSinceUnixSeconds() + rebuildAfterSeconds - unixSeconds);
     }
 
     boolean isUsable(Copy copy) {

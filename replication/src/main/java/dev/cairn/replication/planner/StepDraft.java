@@ -29,14 +29,18 @@ final class StepDraft {
     final long chunkUnits;
     final Addresses dataAddresses;
     final List<Piece> changed = new ArrayList<>();
+    /// The pieces that were handled and stay as they are.
+    final List<Piece> unchanged = new ArrayList<>();
     final ChunkMapDelta.Builder change = ChunkMapDelta.newBuilder();
     /// Places were given up for the next step, so this one hands out no further room.
     boolean waitsForRoom;
     private final DropRule drops;
     private final long growthBytesMax;
+    private final int handledMax;
 
     /// @param growthBytesMax of the space of data
-    StepDraft(ChunkMap map, SpacePools pools, Spread spread, long growthBytesMax) {
+    StepDraft(ChunkMap map, SpacePools pools, Spread spread, long growthBytesMax, int handledMax) {
+        this.handledMax = handledMax;
         this.growthBytesMax = growthBytesMax;
         this.map = map;
         this.spread = spread;
@@ -48,7 +52,7 @@ final class StepDraft {
     }
 
     boolean isFull() {
-        return changed.size() >= CHUNKS_MAX;
+        return changed.size() >= CHUNKS_MAX || changed.size() + unchanged.size() >= handledMax;
     }
 
     private void set(Piece piece, List<Copy> copies, List<Copy> leaving) {

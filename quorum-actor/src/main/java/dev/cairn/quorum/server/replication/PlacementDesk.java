@@ -7,6 +7,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.planner.Placement;
+import dev.cairn.replication.planner.PlanningPass;
 import dev.cairn.replication.planner.Spread;
 import java.util.ArrayList;
 import java.util.List;
@@ -30,6 +31,7 @@ public final class PlacementDesk {
     private final LongSupplier unixSeconds;
     private List<Object> plannedFor = List.of();
     private List<Object> lastSeen = List.of();
+    private PlanningPass pass = new PlanningPass();
     private long calmTicks;
     private long deferredTicks;
     private long ticksSinceStep;
@@ -95,6 +97,9 @@ public final class PlacementDesk {
         }
         calmTicks = situation.equals(lastSeen) ? calmTicks + 1 : 0;
         lastSeen = situation;
+        if (calmTicks == 0 || !pass.isUnderWay()) {
+            pass = new PlanningPass();
+        }
         if (calmTicks < CALM_TICKS && map.devices().size() > 1 && deferredTicks++ < DEFERRED_TICKS_MAX) {
             return;
         }
@@ -106,8 +111,23 @@ public final class PlacementDesk {
             return;
         }
         openJournalAreas(draft);
-        var step = Placement.plan(map, pools, unixSeconds.getAsLong(), compaction.compactedBytes());
+        var step = Placement.plan(map, pools, unixSeconds.getAsLong(), compaction.compactedBytes(), pass);
         ticksSinceStep = 0;
+        plannedFor = pass.isUnderWay() || pass.hasChangedMap() ? List.of() : situation;
+        if (!pass.isUnderWay()) {
+            conclude(draft, step);
+        }
+        if (!step.isEmpty()) {
+            carryOut(draft, step);
+        }
+    }
+
+    boolean isPlanning() {
+        return pass.isUnderWay();
+    }
+
+    /// Only the last step of a pass knows what is lacking.
+    private void conclude(DecisionDraft draft, Placement.Step step) {
         unfinished = step.unfinished();
         lacksRoom = step.lacksRoom();
         rebuildShortfallBytes = step.rebuildShortfallBytes();
@@ -115,12 +135,8 @@ public final class PlacementDesk {
             draft.askBack(0, false, true);
         }
         conversionWait = step.conversionWait();
-        starved = (lacksRoom && rebuildShortfallBytes == 0)
-                || (step.isEmpty() && (Placement.isMetadataTight(pools) || conversionWait == CopiesReport.ConversionWait.FOR_ROOM));
-        plannedFor = step.isEmpty() ? situation : List.of();
-        if (!step.isEmpty()) {
-            carryOut(draft, step);
-        }
+        starved = (lacksRoom && rebuildShortfallBytes == 0) || (!pass.hasChangedMap()
+                && (Placement.isMetadataTight(state.pools()) || conversionWait == CopiesReport.ConversionWait.FOR_ROOM));
     }
 
     public void carryOut(DecisionDraft draft, Placement.Step step) {

@@ -7,6 +7,7 @@ import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.planner.MissingSums;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Protection;
 import dev.cairn.replication.planner.Spread;
@@ -32,6 +33,7 @@ final class ProtectionDesk {
     private final LongSupplier unixSeconds;
     /// The bytes that jobs had copied at the last ticks of the present repair, oldest first.
     private final Deque<Long> samples = new ArrayDeque<>();
+    private final MissingSums missingSums = new MissingSums();
     private long copiedBeforeBytes;
     private long stalledTicks;
     private CopiesReport counted = CopiesReport.getDefaultInstance();
@@ -83,15 +85,15 @@ final class ProtectionDesk {
         // A copy that begins to miss blocks lowers what the volume survives, which must not wait for the next count.
         boolean weakened = counted.getUnderprotectedBytes() == 0 && !countedMissing.containsAll(map.missing().keySet());
         if (withUsage || due || weakened || !situation.equals(countedFor)) {
-            counted = Protection.report(map, state.pools(), new Spread(map.devices(), map.policy(), unixSeconds.getAsLong()), withUsage)
-                    .build();
+            var spread = new Spread(map.devices(), map.policy(), unixSeconds.getAsLong());
+            counted = Protection.report(map, state.pools(), spread, missingSums, withUsage).build();
             countedFor = situation;
             countedMissing = Set.copyOf(map.missing().keySet());
             countedVersion = map.version();
             countedAtCopiedBytes = copies.copiedBytes();
             ticksSinceCount = 0;
             restTicks = map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK
-                    + map.missing().values().stream().mapToLong(ExtentSet::extents).sum() / CopyDesk.EXTENTS_PER_TICK;
+                    + Math.min(1, map.missing().values().stream().mapToLong(ExtentSet::extents).sum() / CopyDesk.EXTENTS_PER_TICK);
         }
         var report = counted.toBuilder().setLacksRoom(placement.lacksRoom()).setRebuildShortfallBytes(placement.rebuildShortfallBytes())
                 .setConversionWait(placement.conversionWait());

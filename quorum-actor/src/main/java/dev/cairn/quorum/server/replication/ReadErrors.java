@@ -104,6 +104,12 @@ final class ReadErrors {
     }
 
     private ExtentSet held(Copy target, List<Copy> copies, Extent blocks, Function<Source, ExtentSet> avoided) {
+        // A job among gaps asks this for a thousand extents.
+        var sound = new ArrayList<>(copies);
+        sound.removeIf(copy -> sources.containsKey(copy) || state.chunks().missesAny(copy, blocks));
+        if (Copy.areDecodable(sound)) {
+            return new ExtentSet(List.of(blocks));
+        }
         Function<Copy, List<Extent>> given = copy -> state.chunks().held(copy, blocks).stream()
                 .flatMap(held -> sources.containsKey(copy) ? avoided.apply(sources.get(copy)).outside(held).stream() : Stream.of(held))
                 .toList();

@@ -155,6 +155,14 @@ public final class PlacedVolume {
         tickBytesMax = Math.max(tickBytesMax, draft.take().events().stream().mapToLong(ServerEvent::getSerializedSize).sum());
     }
 
+    private void tickThroughPass() {
+        tick();
+        for (int steps = 0; placement.isPlanning(); steps++) {
+            assertThat(steps).as("steps of one pass").isLessThan(500);
+            tick();
+        }
+    }
+
     void verified(VolumeDevice asked) {
         verification.heard(draft, RID, FollowMap.newBuilder().setVerifies(true)
                 .addVerified(Verification.newBuilder().setDevice(asked.getNr()).setVersion(asked.getVerifyVersion())).build());
@@ -168,10 +176,10 @@ public final class PlacedVolume {
         return answer.getRound();
     }
 
-    /// Lets the planner take a step or two, and runs no job.
+    /// Lets the planner make a pass or two, and runs no job.
     void plan() {
         for (int i = 0; i < 4; i++) {
-            tick();
+            tickThroughPass();
         }
     }
 
@@ -196,7 +204,7 @@ public final class PlacedVolume {
         for (int round = 0, quiet = 0; quiet < 5 + 2 * map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK; round++) {
             assertThat(round).as("rounds until the map is at rest").isLessThan(500);
             long version = map.version();
-            tick();
+            tickThroughPass();
             runJobs();
             quiet = map.version() == version ? quiet + 1 : 0;
         }
