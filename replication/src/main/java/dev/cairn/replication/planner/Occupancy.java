@@ -40,7 +40,7 @@ public final class Occupancy {
     private final OptionalLong afterLossBytes;
     /// The sizes to which the occupied chunks should shrink, the smallest first.
     private final long[] goalsBytes;
-    private @Nullable List<Candidate> candidates;
+    private @Nullable List<Candidate> movable;
 
     /// @param spread  has a usable device
     /// @param mayMove whether some mount could empty these blocks, if no snapshot has them
@@ -84,10 +84,9 @@ public final class Occupancy {
         return taken;
     }
 
-    /// The chunks whose blocks can all move, as far as the gaps of the others hold them. Degraded ones come first, because an empty chunk
-    /// needs no rebuild, and then the emptiest.
-    private List<Candidate> candidates() {
-        if (candidates == null) {
+    /// The chunks whose blocks can all move. Degraded ones come first, because an empty chunk needs no rebuild, and then the emptiest.
+    private List<Candidate> movable() {
+        if (movable == null) {
             var all = new ArrayList<Candidate>();
             for (var chunk : occupied) {
                 // The first chunk never gives up its place, and a read of an unreachable one would wait.
@@ -102,13 +101,19 @@ public final class Occupancy {
             }
             all.sort(Comparator.<Candidate, Boolean>comparing(one -> !one.degraded)
                     .thenComparingDouble(one -> (double) one.usedBytes / one.chunk.bytes()));
-            candidates = new ArrayList<>();
-            long gapBytes = occupiedBytes - usedBytes - slackBytes();
-            for (var one : all) {
-                if (one.chunk.bytes() <= gapBytes) {
-                    gapBytes -= one.chunk.bytes();
-                    candidates.add(one);
-                }
+            movable = all;
+        }
+        return movable;
+    }
+
+    /// Those of them whose blocks the gaps of the others hold.
+    private List<Candidate> candidates() {
+        var candidates = new ArrayList<Candidate>();
+        long gapBytes = occupiedBytes - usedBytes - slackBytes();
+        for (var one : movable()) {
+            if (one.chunk.bytes() <= gapBytes) {
+                gapBytes -= one.chunk.bytes();
+                candidates.add(one);
             }
         }
         return candidates;
@@ -163,7 +168,7 @@ public final class Occupancy {
         long roomBytes = afterLossBytes.getAsLong();
         long excessBytes = usedBytes + slackBytes() - roomBytes;
         if (totalBytes > roomBytes && excessBytes > 0) {
-            forecast.setVerdict(RebuildForecast.Verdict.LACKS_ROOM).setExcessBytes(excessBytes);
+            forecast.setVerdict(beyondMargins()).setExcessBytes(excessBytes);
         } else if (fitsInto(roomBytes, Gaps.FEW)) {
             forecast.setVerdict(RebuildForecast.Verdict.FITS);
         } else if (compactedBytes() <= roomBytes) {
@@ -171,10 +176,21 @@ public final class Occupancy {
         } else if (fitsInto(roomBytes, Long.MAX_VALUE)) {
             forecast.setVerdict(RebuildForecast.Verdict.FITS);
         } else {
-            boolean isCompact = compactedBytes() - usedBytes - slackBytes() < spread.chunkBytes() * layout.k();
-            forecast.setVerdict(isCompact ? RebuildForecast.Verdict.LACKS_ROOM : RebuildForecast.Verdict.SCATTERED)
-                    .setExcessBytes(compactedBytes() - roomBytes);
+            forecast.setVerdict(beyondMargins()).setExcessBytes(compactedBytes() - roomBytes);
         }
         return forecast.build();
+    }
+
+    /// The verdict for a rebuild that is not sure to fit. It denies the room only if the best case lacks it.
+    private RebuildForecast.Verdict beyondMargins() {
+        long roomBytes = RebuildRoom.capacityBytesMax(map.devices(), map.policy(), pools);
+        if (usedBytes > roomBytes) {
+            return RebuildForecast.Verdict.LACKS_ROOM;
+        }
+        // At best the mounts return their shares, and every chunk that can move is emptied.
+        long heldBytes = totalBytes - usedBytes - pools.dataFree().blocks() * Role.DATA.blockBytes();
+        long movableBytes = movable().stream().mapToLong(one -> one.chunk.bytes()).sum();
+        return fitsInto(roomBytes + heldBytes + movableBytes, Long.MAX_VALUE) ? RebuildForecast.Verdict.TIGHT
+                : RebuildForecast.Verdict.SCATTERED;
     }
 }

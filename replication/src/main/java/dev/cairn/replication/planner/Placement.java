@@ -179,7 +179,7 @@ public final class Placement {
     }
 
     /// A sixteenth of the data up to 64 GiB, at least 1/128 of it, and three times what is in use: a snapshot counts that twice.
-    private static long metadataBlocksWanted(SpacePools pools, Spread spread) {
+    static long metadataBlocksWanted(SpacePools pools, Spread spread) {
         long dataBytes = spread.dataCapacityBytes();
         long shareBytes = Math.max(Math.min(dataBytes / 16, 64L << 30), dataBytes / 128);
         return Math.max(shareBytes / Role.METADATA.blockBytes(), 3 * pools.metadataUsedBlocks());
@@ -204,6 +204,9 @@ public final class Placement {
         var reconciliation = new Reconciliation(draft, health, spares, defersRebuild);
         reconciliation.reconcile(irregular.stream().filter(piece -> !pass.hasHandled(piece.chunk)).toList());
         pass.lacksRoom |= reconciliation.lacksRoom;
+        if (!draft.waitsForRoom) {
+            reconciliation.wantedUnits.forEach((nr, units) -> pass.wantedUnits.merge(nr, units, Long::sum));
+        }
         boolean lacksRoom = pass.lacksRoom;
         long metadataEnd = pools.end(Role.METADATA);
         if (spread.isAllIn() && !draft.waitsForRoom && !draft.isFull()) {
@@ -240,6 +243,10 @@ public final class Placement {
         }
         if (draft.waitsForRoom || draft.isFull()) {
             return CopiesReport.ConversionWait.FOR_NOTHING;
+        }
+        if (!pass.wantedUnits.isEmpty() && !health.converts && shortfallBytes() == 0) {
+            pass.wantedUnits.forEach((nr, units) -> Rebalancing.vacate(draft, draft.room.device(nr).domain(), units, pieces,
+                    health::isRegular));
         }
         shrinkToLimit();
         if (!health.converts || pass.lacksRoom || !mayConvert()) {

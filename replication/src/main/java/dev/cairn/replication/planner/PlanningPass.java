@@ -4,7 +4,9 @@ import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
+import java.util.Map;
 import java.util.OptionalLong;
+import java.util.TreeMap;
 import org.jspecify.annotations.NullMarked;
 
 /// The steps of [Placement] that together handle each chunk once. The server answers nobody during a step, so a step handles only
@@ -19,6 +21,8 @@ public final class PlanningPass {
 
     /// Some chunk in use cannot get its copies.
     boolean lacksRoom;
+    /// By device, the room that such chunks wait for in its domain.
+    final Map<Integer, Long> wantedUnits = new TreeMap<>();
     /// What is left of the round that a [Conversion] has begun in this pass.
     OptionalLong roundUnitsLeft = OptionalLong.empty();
     private final int copiesPerStep;

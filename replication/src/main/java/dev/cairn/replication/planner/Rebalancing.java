@@ -2,6 +2,7 @@ package dev.cairn.replication.planner;
 
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.planner.Room.Domain;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -42,6 +43,31 @@ final class Rebalancing {
         if (layout.code().hasParity() && draft.changed.isEmpty() && shareUnits > draft.chunkUnits / 4) {
             new Rebalancing(draft, shareUnits).moveParts(pieces, isRegular.and(chunk -> chunk.space() == Role.METADATA));
         }
+    }
+
+    /// A fragment may be allowed only on a disk that is full, while the room lies on disks that have other fragments of its chunk.
+    /// Copies of other chunks then make way, all at once, because each round of moves waits for a verification. Free ones go first.
+    static void vacate(StepDraft draft, Domain from, long wantedUnits, List<Piece> pieces, Predicate<Chunk> isRegular) {
+        var room = draft.room;
+        var open = room.domains().stream().filter(domain -> domain != from && domain.freeUnits > 0).toList();
+        for (var piece : pieces.stream().sorted(Comparator.comparing(one -> !one.free)).toList()) {
+            if (open.isEmpty() || from.projectedUnits() >= wantedUnits || draft.isFull()) {
+                return;
+            }
+            var chunk = piece.chunk;
+            var source = chunk.copies().stream().filter(copy -> room.domain(copy) == from && !isPreferred(draft, copy)).findFirst();
+            if (source.isPresent() && !piece.changed && isRegular.test(chunk)) {
+                long units = Room.units(chunk, source.get().k());
+                open.stream().filter(to -> to.fits(units) && draft.mayMove(chunk, source.get(), to.nr()))
+                        .max(Comparator.comparingLong(to -> to.freeUnits))
+                        .ifPresent(to -> draft.moveCopy(piece, source.get(), room.deviceIn(to, units, List.of())));
+            }
+        }
+    }
+
+    private static boolean isPreferred(StepDraft draft, Copy copy) {
+        return copy.space() == Role.METADATA
+                && Spread.isForMetadata(draft.map.device(copy.device()), draft.map.devices(), draft.map.policy());
     }
 
     private static long placedUnits(StepDraft draft) {
@@ -101,8 +127,7 @@ final class Rebalancing {
             return;
         }
         chunk.copies().stream().sorted(Comparator.comparingLong(copy -> room.domain(copy).projectedUnits()))
-                .filter(copy -> chunk.space() == Role.DATA
-                        || !Spread.isForMetadata(draft.map.device(copy.device()), draft.map.devices(), draft.map.policy()))
+                .filter(copy -> !isPreferred(draft, copy))
                 .filter(copy -> draft.mayMove(chunk, copy, to.nr()) && room.gainsByMove(layout, room.domain(copy), to, units, shareUnits))
                 .findFirst().ifPresent(source -> {
                     var _ = draft.shorten(piece, source.k(), units);

@@ -49,6 +49,14 @@ public final class RebuildRoom {
         return leastBytes == Long.MAX_VALUE ? OptionalLong.empty() : OptionalLong.of(Math.max(0, leastBytes));
     }
 
+    /// More data than this does not fit after the loss of the worst disk, even if the disks are filled to the last byte.
+    static long capacityBytesMax(Collection<VolumeDevice> devices, CopyPolicy policy, SpacePools pools) {
+        var left = without(devices, VolumeDevice::getOut);
+        return largestDrives(left).stream().map(drive -> new Spread(without(left, one -> Spread.drive(one).equals(drive)), policy, 0))
+                .mapToLong(spread -> spread.dataCapacityBytes(Role.METADATA.blockBytes()
+                        * Math.min(pools.policy().metadataBlocks(), Placement.metadataBlocksWanted(pools, spread)))).min().orElse(0);
+    }
+
     private static List<VolumeDevice> without(Collection<VolumeDevice> devices, Predicate<VolumeDevice> lost) {
         return devices.stream().map(device -> !lost.test(device) ? device
                 : device.toBuilder().setOut(true).setLostInVersion(device.getSinceVersion() + 1).build()).toList();

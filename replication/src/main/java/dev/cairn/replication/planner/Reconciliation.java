@@ -9,6 +9,7 @@ import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.Deque;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -22,6 +23,8 @@ final class Reconciliation {
 
     /// Some chunk in use cannot get its copies.
     boolean lacksRoom;
+    /// See [PlanningPass#wantedUnits].
+    final Map<Integer, Long> wantedUnits = new TreeMap<>();
     private final StepDraft draft;
     private final ChunkMap map;
     private final Spread spread;
@@ -135,6 +138,11 @@ final class Reconciliation {
                 if (!spread.isAllIn()
                         || (!mayGo && spares.reclaim(draft, layout, taken, units, other -> mayDisplace(piece, other)).isPresent())) {
                     return Search.WAITS;
+                }
+                if (!piece.spare && layout.code().hasParity()) {
+                    room.domains().stream().map(Domain::nr).filter(nr -> layout.admits(nr, taken))
+                            .min(Comparator.comparingLong(nr -> wantedUnits.getOrDefault(nr, 0L)))
+                            .ifPresent(nr -> wantedUnits.merge(nr, units, Long::sum));
                 }
                 break;
             }

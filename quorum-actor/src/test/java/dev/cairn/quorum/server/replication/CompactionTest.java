@@ -24,6 +24,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /// The server's side of compaction, with a mount whose moves take no time.
 @Tag("slow")
@@ -114,7 +115,7 @@ class CompactionTest {
     }
 
     @Test
-    void a_rebuild_fits_when_the_forecast_has_said_so() {
+    void a_rebuild_fits_or_not_as_the_forecast_has_said() {
         var seen = new TreeMap<String, Integer>();
         var wrong = new ArrayList<String>();
         for (int seed = 0; seed < Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 600 : 12); seed++) {
@@ -128,8 +129,10 @@ class CompactionTest {
                 pools.createSnapshot();
             }
             var verdict = verdict();
-            boolean rebuilt = isRebuiltWithout(2 + random.nextInt(8));
-            if (!rebuilt && (verdict == Verdict.FITS || verdict == Verdict.AFTER_COMPACTION)) {
+            boolean denied = verdict == Verdict.LACKS_ROOM || verdict == Verdict.SCATTERED;
+            // The last machine has the fewest disks, so its loss of one is the worst.
+            boolean rebuilt = isRebuiltWithout(denied ? Math.max(2, machines) : 2 + random.nextInt(8));
+            if (rebuilt ? denied : verdict == Verdict.FITS || verdict == Verdict.AFTER_COMPACTION) {
                 wrong.add("seed %d on %d machines: %s".formatted(seed, machines, verdict));
             }
             seen.merge(verdict + " " + rebuilt, 1, Integer::sum);
@@ -137,6 +140,34 @@ class CompactionTest {
         System.out.println(seen);
         assertThat(wrong).isEmpty();
         assertThat(seen).containsKeys("FITS true", "AFTER_COMPACTION true", "LACKS_ROOM false");
+    }
+
+    @Test
+    void a_rebuild_that_only_just_fits_is_not_denied() {
+        make("2", 1, 4);
+        volume.fill(0.68);
+        while (verdict() == Verdict.FITS) {
+            volume.fill(0.02);
+        }
+        assertThat(verdict()).isEqualTo(Verdict.TIGHT);
+        assertThat(isRebuiltWithout(3)).isTrue();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {4, 7})
+    void metadata_makes_way_on_the_only_disk_that_may_take_the_rebuilt_fragments(int dead) {
+        make("4+2", 3, 9);
+        volume.useMetadata(volume.totalBytes(Role.METADATA) * 2 / 3);
+        order(volume.map.policy().toBuilder().addMetadataDevices(0).setReservedDisks(1));
+        settle();
+        order(volume.map.policy().toBuilder().clearMetadataDevices());
+        volume.fill(1);
+        assertThat(verdict()).isEqualTo(Verdict.FITS);
+        volume.verifies = false;
+        isRebuiltWithout(dead);
+        List.copyOf(volume.map.devices()).forEach(volume::verified);
+        settle();
+        assertThat(volume.report().getUnderprotectedBytes()).as("after one verification").isZero();
     }
 
     @Test
