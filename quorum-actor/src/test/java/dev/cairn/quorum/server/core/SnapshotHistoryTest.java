@@ -2,6 +2,7 @@ package dev.cairn.quorum.server.core;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.allocator.HolderId;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.block.TestSeeds;
@@ -13,6 +14,7 @@ import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.Runs;
+import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.UndoSnapshots;
 import java.time.Duration;
 import java.time.Instant;
@@ -115,6 +117,26 @@ class SnapshotHistoryTest {
             assertThat(made).isGreaterThan(100);
             assertThat(refused).isPositive();
         }
+    }
+
+    @Test
+    void ticks_free_a_large_snapshot_and_a_checkpoint_has_all_its_blocks_free() {
+        int slice = SnapshotDesk.RECLAIMED_EXTENTS_PER_STEP;
+        volume = new ScriptedMounts(1, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).setDataBlocks(10L * slice).build());
+        var pools = volume.state.pools();
+        var writer = HolderId.job(1);
+        pools.join(writer);
+        pools.grant(writer, List.of(), List.of(new Extent(1, 8L * slice)));
+        pools.useData(writer, new Extent(1, 8L * slice));
+        pools.createSnapshot();
+        for (long block = 1; block < 8L * slice; block += 2) pools.freeDataInto(writer, new Extent(block, 1));
+        pools.giveBack(writer);
+
+        pools.deleteSnapshot(0);
+        assertThat(volume.state.report().getData().getSnapshots()).isEqualTo(3L * slice);
+        volume.core.tick(volume.now);
+        assertThat(volume.state.report().getData().getSnapshots()).isEqualTo(2L * slice);
+        assertThat(ServerState.restore(volume.state.snapshot()).report().getData().getUsed()).isEqualTo(4L * slice + 1);
     }
 
     @Test

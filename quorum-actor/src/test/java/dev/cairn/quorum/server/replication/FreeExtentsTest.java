@@ -6,16 +6,22 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
+import dev.cairn.replication.map.MapPages;
 import dev.cairn.replication.planner.Spread;
 import java.lang.management.ManagementFactory;
 import java.util.Arrays;
 import java.util.List;
 import java.util.SplittableRandom;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -79,7 +85,7 @@ class FreeExtentsTest {
             volume.add("a", DISK_BYTES);
         }
         volume.order(ManageCopies.newBuilder().setPolicy(Code.parse(form).applyTo(CopyPolicy.newBuilder())));
-        measure("a tick that lays out new disks", 10, volume::tick);
+        measure("a tick that lays out new disks", 50, volume::tick);
         volume.settle();
         age(reachedPercent);
         var pools = volume.state.pools();
@@ -91,8 +97,9 @@ class FreeExtentsTest {
         measure("a refill", REPEATS, () -> assertThat(volume.draft.dataChoice.choose(RID, 0, 512)).isNotEmpty());
         pools.createSnapshot();
         freeScatteredBlocks(1000 * REPEATS);
-        measure("a snapshot of %d extents is deleted".formatted(1000 * REPEATS), 1, () -> pools.deleteSnapshot(0));
-
+        pools.limitDeletions(0);
+        pools.deleteSnapshot(0);
+        measure("a slice of a snapshot's deletion", 5, () -> pools.reclaim(4096));
         volume.setOut(5, true);
         volume.nowNanos += Spread.REBUILD_AFTER.toNanos();
         volume.tickBytesMax = 0;
@@ -102,11 +109,36 @@ class FreeExtentsTest {
         measure("a copy job is claimed and ended", 5 * REPEATS, volume::runJob);
         volume.draft.take();
         measure("a tick during the rebuild", REPEATS, volume::tick);
+        measure("a page of the map", 3, () -> assertThat(MapPages.page(volume.map, 0, MapPages.PAGE_ENTRIES).getSerializedSize())
+                .isLessThan(400_000));
         int mapBytes = volume.map.toMessage().getSerializedSize();
         System.out.printf("largest entry %d bytes; map of %d chunks, %d bytes; %d bytes rebuilt%n", volume.tickBytesMax,
                 volume.map.chunkCount(), mapBytes, volume.copies.copiedBytes());
-        assertThat(volume.tickBytesMax).isLessThan(2 * MIB);
+        assertThat(volume.tickBytesMax).isLessThan(reachedPercent == 100 ? 2 * MIB : MIB / 10);
         assertThat((long) mapBytes).isLessThan(4 * MIB);
         assertThat(volume.copies.copiedBytes() > 0 || reachedPercent == 100).as("free chunks are used for the rebuild").isTrue();
+    }
+
+    @Test
+    void theCountOfScatteredMissedWritesIsNeverTooLowAndBecomesExact() {
+        var small = new PlacedVolume(PlacedVolume.GIB);
+        int absent = small.add("b", PlacedVolume.GIB);
+        small.settle();
+        small.fill(0.5);
+        small.setOut(absent, true);
+        var missed = ChunkMapDelta.newBuilder();
+        for (int nr = 0; nr < 10_000; nr++) {
+            var block = new Extent(2L * nr, 1);
+            small.map.chunkAt(Role.DATA, block.start()).copies().stream().filter(copy -> copy.device() == absent)
+                    .forEach(copy -> missed.addMissed(ChunkMap.message(copy, List.of(block))));
+            if (nr % 2 == 0) {
+                small.state.pools().freeDataInto(MOUNT, block);
+                small.state.pools().returnData(MOUNT, block);
+            }
+        }
+        small.maps.change(small.draft, missed);
+        var counts = Stream.generate(() -> small.report().getDevices(1).getMissingBytes() / Role.DATA.blockBytes()).limit(6).toList();
+        assertThat(counts.subList(0, 2)).allMatch(blocks -> blocks > 5000 && blocks <= 10_000);
+        assertThat(counts.subList(2, 6)).containsOnly(5000L);
     }
 }
