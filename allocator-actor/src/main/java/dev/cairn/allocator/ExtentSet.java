@@ -117,7 +117,7 @@ public final class ExtentSet {
     /// Whether all blocks of the extent are in the set.
     public boolean contains(long start, long count) {
         checkRange(start, count);
-        return tree.seek(start) && tree.end() >= start + count;
+        return tree.largestAround(start) >= count && tree.seek(start) && tree.end() >= start + count;
     }
 
     public boolean contains(Extent extent) {

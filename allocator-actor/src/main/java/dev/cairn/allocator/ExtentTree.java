@@ -47,6 +47,12 @@ final class ExtentTree {
         return true;
     }
 
+    /// No extent that has this block is longer. It decodes no leaf.
+    long largestAround(long block) {
+        int group = floor(firsts, 1, count, block, count / 2);
+        return group < 0 ? 0 : largests[group];
+    }
+
     /// Where the block may stand among the `size` entries between two first blocks, if they are spread evenly.
     private static int guess(long[] firsts, int at, int count, int size, long block) {
         if (at + 1 == count) return size / 2;

@@ -17,11 +17,12 @@ public final class Losses {
         // Plans and reports ask this several times for each chunk, so it uses arrays.
         var domains = new Object[copies.size()];
         var indexes = new int[copies.size()];
-        for (int k = 1; k <= Code.K_MAX; k *= 2) {
+        for (int k = 1, left = copies.size(); k <= Code.K_MAX && left > 0; k *= 2) {
             int count = 0;
             for (int i = 0; i < copies.size(); i++) {
                 var copy = copies.get(i);
                 if (copy.k() == k) {
+                    left--;
                     domains[count] = domain.apply(copy);
                     indexes[count] = 0;
                     int at = 0;

@@ -111,8 +111,12 @@ final class ChunkHealth {
     private boolean hasRightCopies(Chunk chunk) {
         var copies = chunk.copies();
         var layout = layout(chunk);
-        return chunk.leaving().isEmpty() && copies.size() == layout.copies() && copies.stream().allMatch(copy -> mayStay(copy, chunk))
-                && layout.select(copies).size() == copies.size();
+        for (var copy : copies) {
+            if (!mayStay(copy, chunk)) {
+                return false;
+            }
+        }
+        return chunk.leaving().isEmpty() && copies.size() == layout.copies() && layout.select(copies).size() == copies.size();
     }
 
     /// The copies that a chunk keeps. So a device that returns keeps its copy if that misses less than the one which was to replace it.

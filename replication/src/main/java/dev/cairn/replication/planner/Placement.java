@@ -162,7 +162,11 @@ public final class Placement {
     }
 
     private long neededBytes(Role space) {
-        return pieces.stream().filter(piece -> !piece.spare && piece.chunk.space() == space).mapToLong(piece -> piece.chunk.bytes()).sum();
+        long bytes = 0;
+        for (var piece : pieces) {
+            bytes += !piece.spare && piece.chunk.space() == space ? piece.chunk.bytes() : 0;
+        }
+        return bytes;
     }
 
     private long shortfallBytes() {
@@ -188,7 +192,7 @@ public final class Placement {
     private Step step(PlanningPass pass) {
         long rebuildShortfallBytes = 0;
         boolean defersRebuild = false;
-        if (pieces.stream().anyMatch(piece -> health.awaitsReturn(piece.chunk))) {
+        if (map.devices().stream().anyMatch(spread::isLost) && pieces.stream().anyMatch(piece -> health.awaitsReturn(piece.chunk))) {
             defersRebuild = shortfallAfterCompactionBytes() > 0;
             rebuildShortfallBytes = shortfallBytes(neededBytes(Role.DATA) + spares.reserveForWriters(spread.dataCapacityBytes()));
         }

@@ -117,7 +117,14 @@ public final class Protection {
 
     /// A chunk that is being converted needs the protection of either code.
     private boolean areEnough(Chunk chunk, List<Copy> copies) {
-        return chunk.copies().stream().map(Copy::k).distinct()
-                .anyMatch(k -> spread.layout(chunk.space(), k).protects(copies, spread.fatalDisksRequired(chunk.space(), k)));
+        int triedK = 0;
+        for (var copy : chunk.copies()) {
+            int k = copy.k();
+            if (k != triedK && spread.layout(chunk.space(), k).protects(copies, spread.fatalDisksRequired(chunk.space(), k))) {
+                return true;
+            }
+            triedK = k;
+        }
+        return false;
     }
 }

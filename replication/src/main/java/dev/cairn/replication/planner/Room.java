@@ -79,29 +79,37 @@ final class Room {
                 devices.put(device.getNr(), domain.devices.getLast());
             }
         }
+        var taken = new HashMap<Integer, List<Extent>>();
         for (var space : Role.values()) {
             for (var chunk : map.chunks(space)) {
-                chunk.copies().forEach(copy -> occupy(copy, chunk));
+                for (var copy : chunk.copies()) {
+                    note(taken.computeIfAbsent(copy.device(), _ -> new ArrayList<>()), copy, chunk);
+                }
                 count(chunk, 1);
             }
         }
+        devices.forEach((nr, device) -> taken.getOrDefault(nr, List.of()).forEach(device.free::exclude));
         devices.values().forEach(device -> device.domain.freeUnits += device.free.blocks());
         domains.values().forEach(domain -> machines.computeIfAbsent(spread.machine(domain.nr()), _ -> new ArrayList<>()).add(domain));
     }
 
     private void count(Chunk chunk, int sign) {
-        chunk.leaving().forEach(copy -> domain(copy).comingUnits += sign * units(chunk, copy.k()));
-        if (chunk.space() == Role.DATA) {
-            chunk.staying().forEach(copy -> domain(copy).dataUnits += sign * units(chunk, copy.k()));
+        for (var copy : chunk.copies()) {
+            if (chunk.leaving().contains(copy)) {
+                domain(copy).comingUnits += sign * units(chunk, copy.k());
+            } else if (chunk.space() == Role.DATA) {
+                domain(copy).dataUnits += sign * units(chunk, copy.k());
+            }
         }
     }
 
-    private void occupy(Copy copy, Chunk chunk) {
-        var device = devices.get(copy.device());
-        if (device != null) {
-            long first = copy.byteOffset(chunk.blocks().start()) / UNIT_BYTES;
-            device.free.exclude(new Extent(first, Math.ceilDiv(copy.byteOffset(chunk.blocks().end()), UNIT_BYTES) - first));
+    /// Most places follow the one before, so joining them spares the free set most changes.
+    private static void note(List<Extent> places, Copy copy, Chunk chunk) {
+        long first = copy.byteOffset(chunk.blocks().start()) / UNIT_BYTES;
+        if (!places.isEmpty() && places.getLast().end() == first) {
+            first = places.removeLast().start();
         }
+        places.add(new Extent(first, Math.ceilDiv(copy.byteOffset(chunk.blocks().end()), UNIT_BYTES) - first));
     }
 
     /// What one copy with this k takes. A fragment's place begins with the sector of its first block.

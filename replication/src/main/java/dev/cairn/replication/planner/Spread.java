@@ -177,7 +177,8 @@ public final class Spread {
 
     /// For the copies with this k. Data that awaits its conversion keeps the protection that it had.
     Layout layout(Role space, int k) {
-        return space == Role.METADATA ? metadata : data.computeIfAbsent(k, _ -> dataLayout(code(policy, k)));
+        var known = space == Role.METADATA ? metadata : data.get(k);
+        return known != null ? known : data.computeIfAbsent(k, _ -> dataLayout(code(policy, k)));
     }
 
     private Layout dataLayout(Code asked) {

@@ -47,7 +47,7 @@ final class CopyDesk {
     /// A dead machine leaves thousands of copies to fill. A tick looks at so many of them, and a claim compares the first few.
     static final int COPIES_PER_TICK = 500;
     /// A tick looks at so many missing extents, and clears as many.
-    static final int EXTENTS_PER_TICK = 2048;
+    static final int EXTENTS_PER_TICK = 4096;
     private static final int DROPS_PER_TICK = 4096;
     private static final int CANDIDATES_MAX = 16;
     /// Each gap between files would split a missing set, and an old volume has millions. That ends at so many extents in all.

@@ -65,7 +65,7 @@ class PetabyteTest {
         for (int disk = 1; disk < 100; disk++) {
             volume.add(String.valueOf((char) ('a' + disk / 10)), DISK_BYTES);
         }
-        volume.settle();
+        volume.layOut();
         volume.fill(0.8);
         int mapBytes = map.toMessage().getSerializedSize();
         System.out.printf("%d chunks, a map of %d bytes, %d bytes of data, %d of metadata%n", map.chunkCount(), mapBytes,
@@ -102,7 +102,7 @@ class PetabyteTest {
         for (int disk = 1; disk < 6; disk++) {
             volume.add(String.valueOf((char) ('a' + disk / 2)), DISK_BYTES);
         }
-        volume.settle();
+        volume.layOut();
         volume.fill(0.8);
         var missed = new HashMap<Copy, List<Extent>>();
         for (var chunk : volume.map.chunks(Role.DATA)) {

@@ -29,6 +29,7 @@ import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.planner.Placement;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -197,6 +198,14 @@ public final class PlacedVolume {
         for (boolean more = true; more; ) {
             more = runJob();
         }
+    }
+
+    /// Lays out new disks in a few long steps, as the founding of a volume does.
+    void layOut() {
+        for (var step = Placement.plan(map, state.pools(), 0); !step.isEmpty(); step = Placement.plan(map, state.pools(), 0)) {
+            placement.carryOut(draft, step);
+        }
+        settle();
     }
 
     /// Runs until nothing has changed for some ticks.
