@@ -16,7 +16,7 @@ import java.util.stream.Stream;
 /// A snapshot has the blocks that were born before it and died after it. A block that no period has seen born is older than all
 /// snapshots. So a new snapshot costs nothing, and memory grows with the changes since the oldest.
 ///
-/// A deletion joins two periods, which may have millions of extents. So it only marks the later one, and [#reclaim] does the work in slices.
+/// A deletion joins two periods, which may have millions of extents. So it only marks the later one, and [#reclaim] works in slices.
 public final class SnapshotBlocks {
     private static final int BATCH_EXTENTS = 64;
 

@@ -61,7 +61,7 @@ class SnapshotBlocksTest {
         }
     }
 
-    private int usedWithout(int snapshot) {
+    private long usedWithout(int snapshot) {
         var used = (BitSet) live.clone();
         IntStream.range(0, snapshots.size()).filter(index -> index != snapshot).mapToObj(snapshots::get).forEach(used::or);
         return used.cardinality();

@@ -9,7 +9,6 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.IdentityHashMap;
 import java.util.List;
-import java.util.Map;
 import org.jspecify.annotations.NullMarked;
 
 /// Classifies chunks by the places of their copies. Filling the copies is the business of repair.
@@ -38,7 +37,7 @@ final class ChunkHealth {
     private final ChunkMap map;
     private final Spread spread;
     /// A step asks several times for each chunk.
-    private final Map<Chunk, Boolean> regularity;
+    private final IdentityHashMap<Chunk, Boolean> regularity;
 
     ChunkHealth(ChunkMap map, Spread spread) {
         this.map = map;

@@ -21,8 +21,8 @@ class MapPagesTest {
         switch (random.nextInt(3)) {
             case 0 -> delta.addAllMissed(ofCopies.toList());
             case 1 -> delta.addAllCleared(ofCopies.limit(1).toList());
-            default -> delta.addChunks(new Chunk(space, blocks,
-                    random.ints(random.nextInt(3), 0, 4).distinct().mapToObj(nr -> new Copy(space, nr, 0)).toList(), List.of()).toMessage());
+            default -> delta.addChunks(new Chunk(space, blocks, random.ints(random.nextInt(3), 0, 4).distinct()
+                    .mapToObj(nr -> new Copy(space, nr, 0)).toList(), List.of()).toMessage());
         }
         map.apply(delta.build());
         return delta.build();
