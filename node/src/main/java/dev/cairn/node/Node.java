@@ -332,8 +332,10 @@ final class Node implements ManagedNode, AutoCloseable {
         return new NodeStatus(advice().complete(NodeStatus.of(report, conditions).report().toBuilder()).build());
     }
 
+    /// Once the heartbeat runs, its summary spares a second look at everything.
     private void recordConditions() throws IOException {
-        var conditions = status().report().getConditionsList();
+        var conditions = Optional.ofNullable(volume).flatMap(open -> open.summaries.ownConditions())
+                .orElseGet(() -> status().report().getConditionsList());
         conditionLog.observe(conditions);
         losses.observe(conditions, Instant.now());
     }
