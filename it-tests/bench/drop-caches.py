@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Takes the contents of fsbench's files out of the caches below a mount. compare.sh runs it before cold reads.
+"""Takes the contents of fsbench's files out of the caches below a mount. rounds.py runs it before cold reads.
 
     drop-caches.py DIR HOME
 
