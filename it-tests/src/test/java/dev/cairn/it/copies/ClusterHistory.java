@@ -32,6 +32,10 @@ import java.util.stream.IntStream;
 /// One history of a whole cluster: three machines with two disks each, or an only machine with three, and spare machines. Programs work
 /// throughout. First one machine at a time fails, in some histories a disk rots while another is removed, and then an [Operator] errs.
 /// docs/design/simulation.md says what is real, and what is checked.
+///
+/// Just after blocks were reused, a recovery without the machine that has the newest journal must find every file whole. It may lack
+/// ten seconds of fsyncs, and none with one slot. A read may fail only after the operator has given up changes that touched its file or
+/// moved chunks.
 class ClusterHistory extends World {
     private static final int DRILLS = 6;
     /// Mounts keep a quarantine only while 256 MiB are free.

@@ -28,6 +28,16 @@ import java.util.stream.Stream;
 
 /// A whole cluster that is converted to parity under its programs, fails, rots and is scrubbed. Then it has one of the [Ending]s.
 /// Until an [Operator] errs, [Fragments] checks each commit, each change of the map and each overwrite.
+///
+/// These histories and the scripted ones with parity hold seven invariants:
+///
+/// 1. At least k fragments count for a committed block, and every k of them decode to its bytes, also through a power cut.
+/// 2. No write, discard or job changes such a fragment.
+/// 3. With up to m fragments bad or absent, a read gives the right bytes.
+/// 4. What `survives` allows loses nothing, also in a conversion and in a recovery from the disks.
+/// 5. After a scrub or a verification all fragments agree, and no drop lowers the protection.
+/// 6. A full volume with m disks out takes exactly as many blocks as were freed.
+/// 7. When the faults stop, every mount commits, repair and conversion end, and the planner rests.
 final class ParityHistory extends ClusterHistory {
     private static final int DISK_BYTES = 128 << 20;
 

@@ -34,6 +34,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// A slot's part in changing the secret. docs/design/secret.md has the steps, and why they have this order.
+/// An interrupted change can be repeated: that replaces the recipients' next secret, and gives up the mounts that were left out.
 public record SecretChange(SecretKeeper keeper, VolumeLabels devices, QuorumNode node, Neighbours neighbours, int slot, String nodeId)
         implements LinkService {
     private static final Logger LOG = LoggerFactory.getLogger(SecretChange.class);

@@ -13,6 +13,7 @@ import java.util.Optional;
 ///
 /// A slot that has lost files no longer knows its votes and acknowledgements. The survey bounds both: it cannot have voted in a
 /// later term, or acknowledged a later entry, than some other slot has seen.
+/// Once it has their log, it records a vote in the highest term, so that it cannot vote twice.
 final class SlotCore {
     enum Phase { VOTING, SURVEYING, RECOVERING, FAILED }
 
