@@ -71,8 +71,12 @@ public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> lea
     }
 
     public ChunkCopies toMessage() {
-        return ChunkCopies.newBuilder().setSpace(Copy.message(space)).setBlocks(blocks.toMessage()).addAllCopies(Copy.messages(copies))
-                .addAllLeaving(Copy.messages(leaving)).build();
+        // A checkpoint does this for every chunk.
+        var message = ChunkCopies.newBuilder().setSpace(Copy.message(space)).setBlocks(blocks.toMessage());
+        for (var copy : copies) {
+            message.addCopies(copy.toMessage());
+        }
+        return (leaving.isEmpty() ? message : message.addAllLeaving(Copy.messages(leaving))).build();
     }
 
     @Override
