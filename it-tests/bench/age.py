@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Ages volumes with the generator of the tests. It needs root and the compiled tests, and exits with 1 if something is wrong.
 
-rounds  fills 4+2 on eight small disks to ENOSPC, deletes a random half and loses a disk, five times. Then it checks the volume.
+rounds  fills 4+2 on eight small disks to ENOSPC, deletes a random half and loses a disk, five times. A sixth disk dies when
+        the volume is full, with a reserve and a snapshot. Then it checks the volume.
 stream  compares the read of a large file in a new volume and in an aged one that is 80 % full, on the modelled disks of scrub.py."""
 import argparse
 import contextlib
@@ -12,13 +13,15 @@ import signal
 import statistics
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 import scrub
 import streams
-from size import age, cairn, run, wait_until
+from size import age, cairn, copies, run, wait_until
 
 SPEED_RATIO_MIN = 0.7
+MEDIAN_BYTES = 16 << 10
 
 
 def rounds(cleanup, form):
@@ -27,30 +30,45 @@ def rounds(cleanup, form):
     state, mount = work / "state", work / "mnt"
     disks = [work / f"disk{nr}" for nr in range(13)]
     run("truncate", "-s", "128M", *disks)
-    cleanup.callback(cairn, "down", "--lazy", "--state", state)
+    cleanup.callback(lambda: (state / "running.json").exists() and cairn("down", "--lazy", "--state", state))
     cairn("up", "--state", state, "--listen", "127.0.61.1", "--data", form, *(f"--device={disk}" for disk in disks[:8]), mount)
     cairn("copies", "--rebuild-after", 2, mount)
 
-    def copies():
-        return json.loads(cairn("copies", "--json", mount))
+    def await_copies(what, condition):
+        try:
+            wait_until(what, lambda: (now := copies(state)) and condition(now))
+        except BaseException:
+            print(copies(state), (state / "node.log").read_text(), sep="\n", file=sys.stderr)
+            raise
 
-    def is_rebuilt(dead):
-        now = copies()
-        return not int(now["underprotected_bytes"]) and any(one["path"] == str(dead) and one["state"] == "lost" for one in now["devices"])
+    def lose(dead, with_node):
+        await_copies("a forecast", lambda now: now["rebuild_forecast"] in ("fits", "after_compaction"))
+        before, usage, began = json.loads(cairn("copies", "--json", mount)), shutil.disk_usage(mount), time.monotonic()
+        nr = next(one["nr"] for one in before["devices"] if one["path"] == str(dead))
+        print(f"{time.strftime('%T')} {dead.name} dies with {usage.used >> 20} of {usage.total >> 20} MiB used and "
+              f"{before['compaction_bytes_left'] >> 20} to compact; the forecast is '{before['rebuild_forecast']}'", flush=True)
+        if with_node:
+            os.kill(json.loads((state / "running.json").read_text())["pid"], signal.SIGKILL)
+            dead.unlink()
+            cairn("down", "--lazy", "--state", state)
+            cairn("up", "--state", state, mount)
+        else:
+            os.truncate(dead, 0)
+        await_copies("the rebuild", lambda now: not now["underprotected_bytes"]
+                     and any(one["nr"] == nr and one["state"] == "lost" for one in now["devices"]))
+        print(f"    rebuilt after {time.monotonic() - began:.0f} s", flush=True)
+        return nr
 
-    for nr, (dead, spare) in enumerate(zip(disks, disks[8:]), 1):
-        age(mount, "write", 8192, "age:0", "delete:0.5")
-        cairn("sync", mount)
-        wait_until("a forecast", lambda: copies()["rebuild_forecast"] in ("fits", "after_compaction"))
-        before = copies()
-        os.kill(json.loads((state / "running.json").read_text())["pid"], signal.SIGKILL)
-        dead.unlink()
-        cairn("down", "--lazy", "--state", state)
-        cairn("up", "--state", state, mount)
-        wait_until("the rebuild", lambda: is_rebuilt(dead))
-        print(f"round {nr}: the forecast was '{before['rebuild_forecast']}', and {dead.name} is rebuilt", flush=True)
-        cairn("device", "replace", next(one["nr"] for one in before["devices"] if one["path"] == str(dead)), spare, mount)
-    age(mount, "write", 8192, "verify")
+    for dead, spare in zip(disks, disks[8:]):
+        age(mount, "write", MEDIAN_BYTES, "age:0", "delete:0.5")
+        run("sync", mount)
+        cairn("device", "replace", lose(dead, with_node=dead == disks[1]), spare, mount)
+    print(cairn("copies", "--reserve", 1, mount), end="", flush=True)
+    await_copies("the reserve", lambda now: now["reserved_disks"] and now["rebuild_forecast"] == "fits" and not now["compaction_bytes_left"])
+    age(mount, "write", MEDIAN_BYTES, "age:0")
+    cairn("snapshot", "create", "full", mount)
+    lose(disks[5], with_node=False)
+    age(mount, "write", MEDIAN_BYTES, "verify")
     print(cairn("check", mount), end="")
     return True
 

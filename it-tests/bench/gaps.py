@@ -5,15 +5,13 @@
 
 Real files would take days, so Gaps.java writes the extents into the server's state. DIR must not exist, and takes up to 8 GB."""
 import argparse
-import json
 import os
 import re
 import signal
 import time
-import urllib.request
 from pathlib import Path
 
-from size import CAIRN, DISK_BYTES, DISKS, ROOT, Cluster, cairn, create, failover, run, wait_until
+from size import CAIRN, DISK_BYTES, DISKS, ROOT, Cluster, cairn, copies, create, failover, fetch, run, wait_until
 
 JDK = Path(cairn("java-home").strip())
 JAR = next(jar for jar in (CAIRN.with_name("cairn-node.jar"), CAIRN.parent / "node/target/cairn-node.jar") if jar.exists())
@@ -44,9 +42,7 @@ def operations(cluster, age, files):
 def gauges(cluster):
     run(JDK / "bin/jcmd", cluster.pid(0), "GC.run")
     used_kib = int(re.search(r"used (\d+)K", run(JDK / "bin/jcmd", cluster.pid(0), "GC.heap_info"))[1])
-    address = json.loads((cluster.states[0] / "running.json").read_text())["http"]
-    with urllib.request.urlopen(f"http://{address}/metrics", timeout=60) as answer:
-        found = re.findall(r"^cairn_(?:free_extents|server_step_longest_seconds|term) .*", answer.read().decode(), re.M)
+    found = re.findall(r"^cairn_(?:free_extents|server_step_longest_seconds|term) .*", fetch(cluster.states[0], "metrics"), re.M)
     print(f"live heap {used_kib >> 10} MiB", *found, sep=", ", flush=True)
 
 
@@ -66,7 +62,7 @@ def main():
         cluster.mount.mkdir()
         run("truncate", "-s", DISK_BYTES, *disks)
         cluster.up(0, "--listen", "127.0.60.1", "--data", options.data, *(f"--device={disk}" for disk in disks))
-        wait_until("all copies", lambda: re.search(r"^survives +any", cluster.status(), re.M))
+        wait_until("all copies", lambda: copies(cluster.states[0]).get("survives_devices"))
         # The low rate keeps the rebuild from filling the host's disk.
         cairn("copies", "--rate", "8M", "--rebuild-after", 5, cluster.mount)
         operations(cluster, "empty", options.files)
@@ -84,10 +80,10 @@ def main():
         with cluster.timed("start, without one disk"):
             cluster.up()
         with cluster.timed("from there to the first rebuilt blocks"):
-            wait_until("the rebuild", lambda: re.search(r"^repair +[1-9]", cluster.status(), re.M))
+            wait_until("the rebuild", lambda: copies(cluster.states[0]).get("repair", {}).get("bytes_done"))
         gauges(cluster)
         if not options.no_failover:
-            failover(cluster)
+            failover(cluster, retires=False)
     finally:
         cluster.down()
 

@@ -18,6 +18,7 @@ import signal
 import subprocess
 import sys
 import time
+import urllib.request
 import zlib
 from pathlib import Path
 
@@ -48,6 +49,18 @@ def java(main, *arguments):
 
 def age(directory, *arguments):
     run(*java("dev.cairn.it.AgeingDirectory", CAIRN, directory / "aged", *arguments))
+
+
+def fetch(state, route):
+    """Asks a running node. A command would start a JVM each time, beside what is being measured."""
+    address = json.loads((state / "running.json").read_text())["http"]
+    with urllib.request.urlopen(f"http://{address}/{route}", timeout=60) as answer:
+        return answer.read().decode()
+
+
+def copies(state):
+    """Empty until the node has heard from a server."""
+    return json.loads(fetch(state, "status")).get("cluster", {}).get("copies", {})
 
 
 def wait_until(what, condition):
@@ -272,10 +285,10 @@ def snapshot(cluster):
             cairn("snapshot", verb, listed[len(listed) // 2]["name"], cluster.mount)
 
 
-def failover(cluster):
+def failover(cluster, retires=True):
     """Two witnesses join. One of them gets the server when the first node stops, and is killed later. Then both retire."""
-    def slots(nr=0):
-        return json.loads(cluster.status("--json", nr=nr) or "{}").get("slots", [])
+    def slots():
+        return json.loads(fetch(cluster.states[0], "status")).get("slots", [])
 
     def all_vote():
         return sum(slot["votes"] for slot in slots()) == len(MACHINES)
@@ -295,6 +308,8 @@ def failover(cluster):
     with cluster.timed("failover: from kill -9 to the next fsync"):
         os.kill(cluster.pid(victim), signal.SIGKILL)
         create(cluster.mount / "warm-up", 1)
+    if not retires:
+        return
     cluster.up(victim)
     for nr in MACHINES[1:]:
         cairn("retire", "--force", cluster.mounts[nr])
