@@ -50,6 +50,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
@@ -71,6 +72,7 @@ final class SimulatedVolume implements AutoCloseable {
     final SimulatedDevice metadata;
     final SimulatedDevice data;
     final List<Journalled> journal = new CopyOnWriteArrayList<>();
+    final LongAdder serverRequests = new LongAdder();
     private final ActorTestKit kit = ActorTestKit.create();
     private final Recording recording;
     private final Map<Integer, DeviceGate> gates = new HashMap<>();
@@ -174,6 +176,7 @@ final class SimulatedVolume implements AutoCloseable {
             return Behaviors.receive(ServerProtocol.FromMount.class).onAnyMessage(message -> {
                 // As over the network: only bytes arrive.
                 var request = ServerRequest.parseFrom(message.request().toByteArray());
+                serverRequests.increment();
                 mounts.put(request.getRid(), message.replyTo());
                 carryOut(core, core.decide(request, System.nanoTime()), mounts);
                 return Behaviors.same();
