@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.block.TestSeeds;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.server.decision.ServerSettings;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.IntStream;
@@ -93,7 +94,8 @@ class ServerHistoryTest {
         play(volume, 300 + 60 * (seed % 13));
         if (volume.mounts.isEmpty()) volume.register(9, 900);
         for (var mount : java.util.List.copyOf(volume.mounts)) volume.commit(mount, false);
-        leaveAlone(volume, 600, 1_000_000_000L);
+        // A crashed mount that is in nobody's way keeps its share for that long.
+        leaveAlone(volume, 60 + (int) ServerSettings.SILENCE_MAX.toSeconds(), 1_000_000_000L);
         int full = (16 - 2) * ScriptedMounts.ITEMS_PER_BLOCK, items = volume.committed.size();
         long expected = 2 + items / full * 16L + (items % full == 0 ? 0 : ScriptedMounts.blocks(items % full));
         assertThat(volume.state.report().getMetadata().getUsed()).as("%d items", items).isEqualTo(expected);
