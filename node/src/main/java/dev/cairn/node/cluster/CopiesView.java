@@ -348,7 +348,7 @@ public sealed class CopiesView permits PairView {
     private Condition tooFewCopies() {
         var what = "too few copies of " + Bytes.human(report.getUnderprotectedBytes());
         if (!report.getLacksRoom()) {
-            return new Condition(Name.TOO_FEW_COPIES, what);
+            return new Condition(Name.TOO_FEW_COPIES, what, remedyWithRoom());
         }
         if (report.getCompactionBytesLeft() > 0) {
             return new Condition(Name.TOO_FEW_COPIES, what + "; compaction is making room for more");
@@ -360,6 +360,18 @@ public sealed class CopiesView permits PairView {
         }
         return new Condition(Name.TOO_FEW_COPIES, "%s, and no room for more: the rebuild lacks %s, and leaves the free space to writers"
                 .formatted(what, Bytes.human(report.getRebuildShortfallBytes())), "bring back the devices that are out, " + makeRoom);
+    }
+
+    /// No repair completes a stripe on fewer disks than it has fragments.
+    private String remedyWithRoom() {
+        var working = report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(device -> !device.getOut()).toList();
+        if (!code().hasParity() || new Spread(working, report.getPolicy(), nowSeconds).usableDrives() >= code().width()) {
+            return Name.TOO_FEW_COPIES.action;
+        }
+        var away = report.getDevicesList().stream()
+                .filter(found -> found.getDevice().getOut() && !DropRule.isEvicted(found.getDevice())).toList();
+        return "%s needs %d working disks: %sadd disks with 'cairn device add PATH DIR'"
+                .formatted(code(), code().width(), away.isEmpty() ? "" : "bring back " + named(away, _ -> "") + ", or ");
     }
 
     private String whyOut(CopiesReport.Device found) {

@@ -46,6 +46,19 @@ class CopiesViewTest {
     }
 
     @Test
+    void parity_with_too_few_disks_is_not_said_to_repair_itself() {
+        var report = report("a", "b", "c").setUnderprotectedBytes(1 << 20);
+        report.getPolicyBuilder().setDataK(2).setDataCopies(2);
+        assertThat(view(report, 3, 3).conditions().getLast().action()).contains("by itself");
+        report.getDevicesBuilder(2).getDeviceBuilder().setOut(true);
+        assertThat(view(report, 3, 3).conditions().getLast().action()).contains("2+1 needs 3 working disks", "bring back device 2 on c");
+        report.removeDevices(2);
+        assertThat(view(report, 3, 3).conditions().getLast().action()).contains("cairn device add").doesNotContain("bring back");
+        report.getDevicesBuilderList().forEach(found -> found.getDeviceBuilder().setOut(true));
+        assertThat(view(report, 3, 3).conditions().getLast().action()).contains("bring back device 0 on a, device 1 on b");
+    }
+
+    @Test
     void copies_that_the_policy_is_about_to_drop_do_not_count() {
         var report = report("a", "b", "c");
         report.getPolicyBuilder().setDataCopies(1);
