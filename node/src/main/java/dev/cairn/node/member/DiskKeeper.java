@@ -200,13 +200,13 @@ final class DiskKeeper {
         activity = DiskActivity.of(at);
         var disk = Disk.open(at, node.fsid);
         try {
+            var part = Optional.of(disk.part()).filter(found -> found.uuid().equals(uuid))
+                    .orElseThrow(() -> new DeviceException("%s: is not disk %s, which this node had there".formatted(at, uuid)));
             boolean labelLost = disk.hasLostLabel();
             if (labelLost && !acceptsFarLabel) {
                 throw new DeviceException(at + ": has lost its label while it was in use. If that was a mistake, 'cairn restart --state "
                         + "STATE' takes the disk back with its contents");
             }
-            var part = Optional.of(disk.part()).filter(found -> found.uuid().equals(uuid))
-                    .orElseThrow(() -> new DeviceException("%s: is not disk %s, which this node had there".formatted(at, uuid)));
             var open = new Opening(disk, at, part.bytes());
             var stamp = DiskStamp.ofDisk(disk.device(), node.fsid);
             open.generation = stamp.generation();

@@ -134,4 +134,17 @@ class DiskKeeperTest {
         assertThat(keeper.failure().orElseThrow()).contains("emptied, or reverted");
         assertThat(labelArea()).isEqualTo(image);
     }
+
+    @Test
+    void a_disk_without_any_label_is_not_said_to_return_with_a_restart() throws IOException {
+        otherPaths.complete(List.of());
+        keeper.start();
+        keeper.tried.join();
+        storeGeneration();
+        overwrite(0, new byte[(int) Disk.FIRST_BYTE]);
+        overwrite(Disk.BYTES_MIN - (1 << 20), new byte[1 << 20]);
+        storeGeneration();
+        keeper.reopen(PATIENCE);
+        assertThat(keeper.failure().orElseThrow()).contains("carries no Cairn label");
+    }
 }
