@@ -336,7 +336,10 @@ final class Node implements ManagedNode, AutoCloseable {
     private void recordConditions() throws IOException {
         var conditions = Optional.ofNullable(volume).flatMap(open -> open.summaries.ownConditions())
                 .orElseGet(() -> status().report().getConditionsList());
-        conditionLog.observe(conditions);
+        // The summary may be older than the server's return.
+        var names = conditions.stream().map(found -> found.getName()).toList();
+        conditionLog.observe(conditions, Optional.ofNullable(cluster).flatMap(ClusterWatch::copies)
+                .filter(copies -> copies.conditions().stream().allMatch(found -> names.contains(found.name().text()))).isPresent());
         losses.observe(conditions, Instant.now());
     }
 

@@ -46,6 +46,11 @@ public final class ClusterConditions {
                 .anyMatch(shared -> shared.text().equals(name));
     }
 
+    /// Whether a node shows this condition only while the server reports on the devices, so that its absence may mean nothing.
+    public static boolean isAboutCopies(String name) {
+        return ABOUT_COPIES.stream().anyMatch(one -> one.text().equals(name));
+    }
+
     /// The critical conditions come first, and within a severity those of this node.
     static List<ClusterCondition> of(String self, NodeReport own, List<NodeSummary> current) {
         var all = new LinkedHashMap<List<String>, ClusterCondition.Builder>();

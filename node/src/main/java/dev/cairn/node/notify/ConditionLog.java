@@ -1,5 +1,6 @@
 package dev.cairn.node.notify;
 
+import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.proto.ConditionReport;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -16,9 +17,11 @@ public final class ConditionLog {
     /// By name, followed by the disks, slots and tiers that the text names.
     private Map<String, ConditionReport> present = Map.of();
 
-    public void observe(List<ConditionReport> conditions) {
+    /// @param knowsCopies false while the server is silent, which ends no condition of the devices
+    public void observe(List<ConditionReport> conditions, boolean knowsCopies) {
         var before = present;
-        present = new LinkedHashMap<>();
+        present = new LinkedHashMap<>(before);
+        present.values().removeIf(found -> knowsCopies || !ClusterConditions.isAboutCopies(found.getName()));
         for (var found : conditions) {
             var named = Ledger.namedIn(found.getWhat());
             var key = found.getName() + (named.isEmpty() ? "" : " " + named);

@@ -71,6 +71,11 @@ final class Ledger {
     List<Change> observe(ClusterReport cluster, Duration hold, long nowNanos, long nowSeconds) {
         var before = sinceNanos;
         sinceNanos = new HashMap<>();
+        if (!knowsCopies(cluster)) {
+            // Otherwise a server that stalls once a minute would keep a dead disk from being told.
+            before.keySet().stream().filter(key -> key.size() > 1 && ClusterConditions.isAboutCopies(key.getFirst()))
+                    .forEach(key -> sinceNanos.put(key, before.get(key)));
+        }
         Predicate<List<String>> hasHeld = key ->
                 nowNanos - sinceNanos.computeIfAbsent(key, _ -> before.getOrDefault(key, nowNanos)) >= hold.toNanos();
         var names = new LinkedHashSet<>(cluster.getConditionsList().stream().map(ClusterCondition::getName).toList());
@@ -107,8 +112,11 @@ final class Ledger {
 
     /// A condition has not ended just because whoever reported it is silent.
     private static boolean wouldShow(ClusterReport cluster, ToldCondition last) {
-        return cluster.getServerAnswers() && (cluster.hasCopies() || cluster.getLastKnown().getDevicesCount() == 0)
-                && cluster.getNodesList().stream()
-                        .allMatch(node -> node.getState().equals("up") || !last.getSubjectsList().contains(NODE + node.getNode()));
+        return knowsCopies(cluster) && cluster.getNodesList().stream()
+                .allMatch(node -> node.getState().equals("up") || !last.getSubjectsList().contains(NODE + node.getNode()));
+    }
+
+    private static boolean knowsCopies(ClusterReport cluster) {
+        return cluster.getServerAnswers() && (cluster.hasCopies() || cluster.getLastKnown().getDevicesCount() == 0);
     }
 }

@@ -63,6 +63,13 @@ class LedgerTest {
     }
 
     @Test
+    void a_dead_disk_is_told_although_the_server_stalls_every_minute() {
+        assertThat(during(40, with("device-out", "out: device 1"))).isEmpty();
+        assertThat(during(10, well().setServerAnswers(false))).isEmpty();
+        assertThat(during(40, with("device-out", "out: device 1"))).containsExactly("PROBLEM device-out");
+    }
+
+    @Test
     void a_silent_node_or_server_resolves_nothing() {
         assertThat(during(200, with("disk-decaying", "sdb"))).hasSize(1);
         assertThat(during(200, well().setServerAnswers(false))).isEmpty();
