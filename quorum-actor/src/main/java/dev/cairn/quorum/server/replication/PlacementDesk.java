@@ -19,7 +19,7 @@ public final class PlacementDesk {
     /// Work in the background looks at so many chunks for each tick, on average.
     static final int CHUNKS_PER_TICK = 2000;
     /// Ten minutes. Meanwhile deleted files may have made room for an optional copy.
-    private static final int REST_TICKS = 1200;
+    static final int REST_TICKS = 1200;
 
     /// Disks come in groups, and a replacement is two orders. A step between them would begin moves that nobody needs.
     private static final int CALM_TICKS = 2;

@@ -25,18 +25,25 @@ class PlacementHistoryTest {
         return TestSeeds.chosenOr(0, Integer.getInteger("cairn.placement.seeds", 6) - 1).asLongStream();
     }
 
+    private static boolean isAtRest(PlacedVolume volume) {
+        return Placement.plan(volume.map, volume.state.pools(), volume.nowNanos / 1_000_000_000).isEmpty();
+    }
+
     @Tag("simulation")
     @ParameterizedTest
     @MethodSource("seeds")
     void unequal_disks_come_and_die_and_go_and_the_map_comes_to_rest(long seed) {
         var random = new Random(seed);
         var volume = new PlacedVolume(GIB);
+        boolean written = false;
         for (int i = 0; i < 14; i++) {
             var devices = volume.map.devices().stream().filter(device -> !device.getRemoving()).toList();
             var device = devices.get(random.nextInt(devices.size()));
             var before = volume.report();
             boolean promised = false;
-            switch (random.nextInt(8)) {
+            int event = random.nextInt(8);
+            written |= event == 3 || event == 4;
+            switch (event) {
                 case 0, 1, 2 -> volume.add("abcde".substring(random.nextInt(5)).substring(0, 1), random.nextLong(300, 3000) * MIB + 4096);
                 case 3 -> volume.fill(random.nextBoolean() ? 1 : random.nextDouble());
                 case 4 -> volume.useMetadata(random.nextLong(60) * MIB);
@@ -61,7 +68,15 @@ class PlacementHistoryTest {
                 continue;
             }
             volume.settle();
-            assertThat(Placement.plan(volume.map, volume.state.pools(), volume.nowNanos / 1_000_000_000).isEmpty()).isTrue();
+            if (written && !isAtRest(volume)) {
+                // Writes do not wake the planner, so a chunk that is no longer spare gets its optional copy at the next regular look.
+                for (int tick = 0; tick < PlacementDesk.REST_TICKS; tick++) {
+                    volume.tick();
+                }
+                volume.settle();
+            }
+            written = false;
+            assertThat(isAtRest(volume)).as("the planner has nothing left to do").isTrue();
             if (volume.map.devices().stream().noneMatch(VolumeDevice::getOut)) {
                 assertAtItsBest(volume, promised && before.getUnderprotectedBytes() == 0 ? device.getNr() : -1);
             }
