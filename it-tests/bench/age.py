@@ -21,7 +21,7 @@ import streams
 from size import age, cairn, copies, run, wait_until
 
 SPEED_RATIO_MIN = 0.7
-MEDIAN_BYTES = 16 << 10
+MEDIAN_BYTES = 64 << 10
 
 
 def rounds(cleanup, form):

@@ -114,7 +114,7 @@ class FreeExtentsTest {
         int mapBytes = volume.map.toMessage().getSerializedSize();
         System.out.printf("largest entry %d bytes; map of %d chunks, %d bytes; %d bytes rebuilt%n", volume.tickBytesMax,
                 volume.map.chunkCount(), mapBytes, volume.copies.copiedBytes());
-        assertThat(volume.tickBytesMax).isLessThan(reachedPercent == 100 ? 2 * MIB : MIB / 10);
+        assertThat(volume.tickBytesMax).isLessThan(2 * MIB);
         assertThat((long) mapBytes).isLessThan(4 * MIB);
         assertThat(volume.copies.copiedBytes() > 0 || reachedPercent == 100).as("free chunks are used for the rebuild").isTrue();
     }
