@@ -309,6 +309,7 @@ def failover(cluster, retires=True):
         os.kill(cluster.pid(victim), signal.SIGKILL)
         create(cluster.mount / "warm-up", 1)
     if not retires:
+        cairn("down", "--lazy", "--state", cluster.states[victim])
         return
     cluster.up(victim)
     for nr in MACHINES[1:]:
