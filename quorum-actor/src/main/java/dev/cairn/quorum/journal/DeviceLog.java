@@ -25,6 +25,8 @@ public final class DeviceLog {
     private static final SecureRandom RANDOM = new SecureRandom();
     /// The two copies lie far apart, so a hard disk gets so many sectors of one before those of the other.
     private static final int RUN_SECTORS = 1024;
+    /// One frame of a link.
+    private static final int WRITE_SECTORS_MAX = 256;
 
     private final BlockDevice device;
     private final long fsid;
@@ -114,6 +116,11 @@ public final class DeviceLog {
         return unwritten.isEmpty();
     }
 
+    private long byteOffset(int copy, int sector) {
+        return blocks.get(sector / LogSector.PER_BLOCK).copies().get(copy) * MetadataBlock.BYTES
+                + (long) (sector % LogSector.PER_BLOCK) * LogSector.BYTES;
+    }
+
     private void writeRun(int sectors) throws DeviceException {
         if (buffer.byteSize() < (long) sectors * LogSector.BYTES) {
             buffer = Arena.ofAuto().allocate((long) sectors * LogSector.BYTES, LogSector.BYTES);
@@ -128,11 +135,14 @@ public final class DeviceLog {
         }
         for (int copy = 0; copy < 2; copy++) {
             for (int i = 0; i < sectors; ) {
-                long block = blocks.get((nextSector + i) / LogSector.PER_BLOCK).copies().get(copy);
-                int inBlock = (nextSector + i) % LogSector.PER_BLOCK;
-                int count = Math.min(sectors - i, LogSector.PER_BLOCK - inBlock);
-                device.write(block * MetadataBlock.BYTES + (long) inBlock * LogSector.BYTES,
-                        buffer.asSlice((long) i * LogSector.BYTES, (long) count * LogSector.BYTES));
+                long offset = byteOffset(copy, nextSector + i);
+                // Neighbouring blocks share a call: a new server waits for its image, and each call may cost a round trip.
+                int count = 1;
+                while (count < Math.min(sectors - i, WRITE_SECTORS_MAX)
+                        && byteOffset(copy, nextSector + i + count) == offset + (long) count * LogSector.BYTES) {
+                    count++;
+                }
+                device.write(offset, buffer.asSlice((long) i * LogSector.BYTES, (long) count * LogSector.BYTES));
                 i += count;
             }
         }
