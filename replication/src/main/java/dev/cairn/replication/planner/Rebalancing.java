@@ -45,7 +45,7 @@ final class Rebalancing {
         }
     }
 
-    /// A fragment may be allowed only on a disk that is full, while the room lies on disks that have other fragments of its chunk.
+    /// A copy may be allowed only on a disk that is full, while the room lies on disks that have other copies of its chunk.
     /// Copies of other chunks then make way, all at once, because each round of moves waits for a verification. Free ones go first.
     static void vacate(StepDraft draft, Domain from, long wantedUnits, List<Piece> pieces, Predicate<Chunk> isRegular) {
         var room = draft.room;
@@ -57,10 +57,16 @@ final class Rebalancing {
             var chunk = piece.chunk;
             var source = chunk.copies().stream().filter(copy -> room.domain(copy) == from && !isPreferred(draft, copy)).findFirst();
             if (source.isPresent() && !piece.changed && isRegular.test(chunk)) {
-                long units = Room.units(chunk, source.get().k());
+                long wholeUnits = Room.units(chunk, source.get().k());
+                // The last room of a volume may be less than a chunk.
+                long units = open.stream().anyMatch(to -> to.fits(wholeUnits)) ? wholeUnits
+                        : Math.min(wholeUnits, wantedUnits - from.projectedUnits());
                 open.stream().filter(to -> to.fits(units) && draft.mayMove(chunk, source.get(), to.nr()))
                         .max(Comparator.comparingLong(to -> to.freeUnits))
-                        .ifPresent(to -> draft.moveCopy(piece, source.get(), room.deviceIn(to, units, List.of())));
+                        .ifPresent(to -> {
+                            var _ = draft.shorten(piece, source.get().k(), units);
+                            draft.moveCopy(piece, source.get(), room.deviceIn(to, units, List.of()));
+                        });
             }
         }
     }

@@ -139,7 +139,7 @@ final class Reconciliation {
                         || (!mayGo && spares.reclaim(draft, layout, taken, units, other -> mayDisplace(piece, other)).isPresent())) {
                     return Search.WAITS;
                 }
-                if (!piece.spare && layout.code().hasParity()) {
+                if (!piece.spare && (layout.code().hasParity() || kept.size() < layout.required())) {
                     room.domains().stream().map(Domain::nr).filter(nr -> layout.admits(nr, taken))
                             .min(Comparator.comparingLong(nr -> wantedUnits.getOrDefault(nr, 0L)))
                             .ifPresent(nr -> wantedUnits.merge(nr, units, Long::sum));
