@@ -245,6 +245,8 @@ final class ParityHistory extends ClusterHistory {
         commands.addDevice(machine, spare, false);
         await("the disks do not change places", () -> device(dead).getOut() && device(spare) != null);
         commands.manage(machine, ManageCopies.newBuilder().addRemove(device(dead).getNr()));
+        // A verification that has healed rot is repeated, and the dead disk leaves only then. So there are two stages to wait for.
+        within(120 * SECOND, () -> device(dead) == null);
         await("the rebuild does not end",
                 () -> device(dead) == null && isRepaired(original) && map.devices().stream().noneMatch(VolumeDevice::getVerifyAll));
         blocks.stream().filter(committed::contains).forEach(fragments::requireHealed);
