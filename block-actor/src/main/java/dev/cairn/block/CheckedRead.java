@@ -6,7 +6,12 @@ import java.lang.foreign.MemorySegment;
 /// that passes the check.
 ///
 /// @param everyCopy read all copies, past the caches, also when the first one is good
-public record CheckedRead(long byteOffset, MemorySegment into, boolean everyCopy, Check check) {
+/// @param view      the committed state in which the caller has found the blocks, or null. Reads of one view may share a read-ahead
+public record CheckedRead(long byteOffset, MemorySegment into, boolean everyCopy, Check check, Object view) {
+    public CheckedRead(long byteOffset, MemorySegment into, boolean everyCopy, Check check) {
+        this(byteOffset, into, everyCopy, check, null);
+    }
+
     /// The caller's knowledge of the blocks.
     @FunctionalInterface
     public interface Check {

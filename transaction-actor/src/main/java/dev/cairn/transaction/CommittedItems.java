@@ -26,7 +26,7 @@ public final class CommittedItems implements Items {
         }
     }
 
-    private final RunSet runs;
+    final RunSet runs;
     private final BlockCache cache;
     private final Needs needs = new Needs();
     private boolean salvages;

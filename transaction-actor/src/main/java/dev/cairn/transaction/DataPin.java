@@ -8,6 +8,11 @@ public interface DataPin {
     /// what it had planned before, for the blocks may be somebody else's.
     BlockDevice device();
 
+    /// See [dev.cairn.block.CheckedRead#view].
+    default Object view() {
+        return null;
+    }
+
     /// Keeps the plan's locks beyond its release, for operations that must follow it directly. From any thread, before [#release].
     default LockHold holdLocks() {
         return () -> {};

@@ -35,6 +35,11 @@ public record SnapshotTx(CommittedItems committed, long seq, BlockDevice device,
     public void release() {}
 
     @Override
+    public Object view() {
+        return committed.runs;
+    }
+
+    @Override
     public long horizon() {
         return seq;
     }

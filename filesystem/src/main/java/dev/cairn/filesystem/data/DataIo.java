@@ -65,7 +65,7 @@ public final class DataIo {
     /// Reads each block from a copy that matches its sum.
     private static void readChecked(DataPlan plan, long first, long place, MemorySegment blocks, long[] sums, int sumsAt) throws DeviceException {
         var found = plan.device().readChecked(new CheckedRead(place * BLOCK, blocks, plan.firstSums != null,
-                (index, some) -> firstBad(some, sums, sumsAt + index) < 0));
+                (index, some) -> firstBad(some, sums, sumsAt + index) < 0, plan.kind == DataPlan.Kind.READ ? plan.pin().view() : null));
         plan.copies = plan.copies.and(found);
         int bad = found.accepted() ? -1 : firstBad(blocks, sums, sumsAt);
         if (bad >= 0)

@@ -90,6 +90,7 @@ public final class ChunkIo {
         record Failed(DeviceException why) implements Outcome {}
     }
 
+    final SequentialReads sequentialReads = new SequentialReads();
     private final Supplier<MountChunks> chunks;
     private final DeviceDirectory directory;
     private final DeviceUser user;

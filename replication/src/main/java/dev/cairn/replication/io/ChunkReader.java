@@ -15,6 +15,7 @@ import dev.cairn.replication.io.ChunkIo.Transfer;
 import dev.cairn.replication.io.Route.Target;
 import dev.cairn.replication.map.Copy;
 import java.lang.foreign.MemorySegment;
+import java.lang.foreign.ValueLayout;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -181,6 +182,11 @@ final class ChunkReader {
     /// @return null when the read has to be routed again
     private Findings readPiece(CheckedRead read, Route route, long start, MemorySegment piece) throws DeviceException {
         int firstIndex = (int) (start / space.blockBytes());
+        if (read.view() != null && !read.everyCopy() && gainsFromReadAhead(route)
+                && io.sequentialReads.read(read.view(), read.byteOffset() + start, piece, bytes -> readAhead(route, bytes))
+                && read.check().accepts(firstIndex, piece)) {
+            return Findings.GOOD;
+        }
         try (var reads = reads(route, read.byteOffset() + start, piece, read.everyCopy())) {
             if ((!read.everyCopy() || route.targets().size() == 1) && reads.awaitEnough() && reads.failure() == null) {
                 reads.decode();
@@ -205,6 +211,28 @@ final class ChunkReader {
                 return readChecked(read, start, start + piece.byteSize(), (long) k * space.blockBytes());
             }
             return copies.isAllGood() || !(reads.hasLate() || awaitAnyReturn(route)) ? conclude(route, reads, copies) : null;
+        }
+    }
+
+    private boolean gainsFromReadAhead(Route route) {
+        return route.complete() && !isStream(route) && route.targets().getFirst().copy().isFragment()
+                && route.targets().stream().anyMatch(target -> io.open(target.device()).isRemote());
+    }
+
+    /// Returns no bytes after any trouble. The exact read then finds out which blocks are bad, and reports them.
+    private MemorySegment readAhead(Route exact, long bytes) throws DeviceException {
+        long byteOffset = exact.blocks().start() * space.blockBytes();
+        var route = route(byteOffset, bytes);
+        if (route == null || !route.targets().equals(exact.targets())) {
+            return MemorySegment.NULL;
+        }
+        try (var memory = new TransferMemory(route.bytes()); var reads = new CopyReads(io, route, preferred(exact),
+                new DeviceOperation.Read(byteOffset, memory.segment(), false, IoPriority.INTERACTIVE)).hedged(smallReads)) {
+            if (!reads.awaitEnough() || reads.failure() != null) {
+                return MemorySegment.NULL;
+            }
+            reads.decode();
+            return MemorySegment.ofArray(memory.segment().toArray(ValueLayout.JAVA_BYTE));
         }
     }
 

@@ -116,7 +116,8 @@ final class CopyReads implements AutoCloseable {
     /// Returns whether the page cache has had the best copies.
     boolean readEnoughNow() throws DeviceException {
         chosen = choose();
-        for (var read : chosen) {
+        // A remote copy comes last, and makes the reads of the others useless.
+        for (var read : chosen.reversed()) {
             if (!readNow(read) || stale) {
                 return false;
             }

@@ -136,6 +136,9 @@ final class ReplicatedWrite implements ChunkIo.Steps, AutoCloseable {
         route = null;
         buffers.forEach(TransferMemory::close);
         buffers.clear();
+        if (space == Role.DATA) {
+            io.sequentialReads.written(ended.blocks().start() * space.blockBytes(), ended.bytes());
+        }
         return chunks.endWrite(ended, holders, durable);
     }
 

@@ -11,12 +11,14 @@ public final class Pin implements DataPin {
     private final PinCount blocks;
     private final Lock[] locks;
     private final int items;
+    private final Object view;
 
     Pin(Transactions mount, List<Lock> locks, int items) {
         this.mount = mount;
         this.blocks = mount.open.pins;
         this.locks = locks.toArray(Lock[]::new);
         this.items = items;
+        view = mount.runs();
         blocks.pin();
         for (var lock : this.locks) lock.use();
         if (items > 0) mount.setAside.addAndGet(items);
@@ -34,6 +36,11 @@ public final class Pin implements DataPin {
     @Override
     public BlockDevice device() {
         return mount.data;
+    }
+
+    @Override
+    public Object view() {
+        return view;
     }
 
     @Override
