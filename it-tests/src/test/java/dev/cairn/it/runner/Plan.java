@@ -55,7 +55,7 @@ final class Plan {
         for (TestClass type : classes) {
             List<String> selectors = selectors(type, options);
             if (!selectors.isEmpty()) {
-                jobs.computeIfAbsent(options.names().isEmpty() && isBatched(type) ? batchName(type) : jobName(type),
+                jobs.computeIfAbsent(jobName(type, options),
                         name -> new Job(type.module(), name, new ArrayList<>(), List.of(), kind(type)))
                         .selectors().addAll(selectors);
             }
@@ -112,6 +112,14 @@ final class Plan {
     private static String batchName(TestClass type) {
         return WHOLE_SYSTEM + "." + BATCHES.stream().filter(initials -> type.simpleName().matches("[" + initials + "].*")).findFirst()
                 .orElseThrow();
+    }
+
+    private static String jobName(TestClass type, Options options) {
+        if (options.all() && kind(type) == Kind.BACKGROUND) {
+            // What has found no gap runs last, and one long job would leave a CPU idle then.
+            return type.module() + "." + type.simpleName();
+        }
+        return options.names().isEmpty() && isBatched(type) ? batchName(type) : jobName(type);
     }
 
     private static String jobName(TestClass type) {
