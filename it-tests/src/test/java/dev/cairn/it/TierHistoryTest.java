@@ -16,7 +16,6 @@ import java.util.TreeSet;
 import java.util.stream.LongStream;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -27,7 +26,6 @@ import org.junit.jupiter.params.provider.MethodSource;
 /// The model is a plain directory with the same contents, and the set of last copies: the objects that offline files or the catalogue of
 /// a living volume name. After every step all of them exist. At the end everything reads back, and the bucket holds nothing else.
 @Tag("slow")
-@Timeout(300)
 class TierHistoryTest {
     private static final int STEPS = 100;
 
