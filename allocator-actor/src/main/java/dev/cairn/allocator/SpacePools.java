@@ -195,7 +195,8 @@ public final class SpacePools {
     /// The same for a mount whose `fallocate` waits for so many blocks. Each refill costs it a commit, so it gets up to 16 at once,
     /// but only a part of the free blocks that no other mount will miss.
     public long dataRefill(HolderId holder, long wantedBlocks) {
-        return Math.max(dataRefill(holder), Math.min(wantedBlocks, Math.min(16 * policy.dataTarget(), dataFree.blocks() / 256)));
+        long spare = (dataFree.blocks() - dataReserved()) / 256;
+        return Math.max(dataRefill(holder), Math.min(wantedBlocks, Math.min(16 * policy.dataTarget(), spare)));
     }
 
     private long dataReserved() {

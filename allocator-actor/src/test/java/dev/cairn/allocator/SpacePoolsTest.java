@@ -32,6 +32,18 @@ class SpacePoolsTest {
     }
 
     @Test
+    void a_waiting_fallocate_leaves_the_reserve_for_late_mounts_alone() {
+        var pools = new SpacePools(1024, 2, 1 << 20, 1);
+        pools.join(A);
+        long reserve = pools.policy().overwriteReserve();
+        var taken = pools.chooseData(A, pools.dataFree().blocks() - reserve, 1, 0).getFirst();
+        pools.grant(A, List.of(), List.of(taken));
+        pools.useData(A, new Extent(taken.start(), taken.count() - reserve));
+        assertThat(pools.report(1, 0).getData().getFree()).isZero();
+        assertThat(pools.dataRefill(A, 1 << 18)).isZero();
+    }
+
+    @Test
     void nothing_is_freed_that_is_free_held_or_outside() {
         var pools = new SpacePools(1024, 2, 4096, 1);
         pools.join(A);
