@@ -3,6 +3,7 @@ package dev.cairn.replication.planner;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.VolumeDevice.Outdated;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
@@ -121,15 +122,21 @@ final class StepDraft {
             return;
         }
         var orphans = map.heldByAny(rest.stream().filter(copy -> !piece.added.contains(copy)).toList(), blocks).outside(blocks);
-        for (int i = 0; !orphans.isEmpty() && i < rest.size(); i++) {
-            var copy = rest.get(i);
-            // A missing fragment may still be right, as that of an old image. Only the checksum can choose among them.
-            if (!Copy.areDecodable(rest.subList(0, i)) || (copy.isFragment() && map.isIn(copy) && !piece.added.contains(copy))) {
-                change.addCleared(ChunkMap.message(copy, orphans));
+        var holders = new ArrayList<>(rest.stream().filter(copy -> !orphans.isEmpty() && mayBeRight(piece, copy)).toList());
+        for (var copy : rest) {
+            if (!orphans.isEmpty() && !Copy.areDecodable(holders) && !holders.contains(copy)) {
+                holders.add(copy);
             }
         }
+        holders.forEach(copy -> change.addCleared(ChunkMap.message(copy, orphans)));
         piece.suspect |= !piece.free && (!orphans.isEmpty() || !piece.chunk.leaving().isEmpty());
         set(piece, rest, List.of());
+    }
+
+    /// Repair must not overwrite such a copy from another one that also misses the block. Only the checksum can choose among them.
+    private boolean mayBeRight(Piece piece, Copy copy) {
+        return !piece.added.contains(copy)
+                && (map.device(copy.device()).getOutdated() != Outdated.CURRENT || (copy.isFragment() && map.isIn(copy)));
     }
 
     void moveCopy(Piece piece, Copy source, Room.Device to) {

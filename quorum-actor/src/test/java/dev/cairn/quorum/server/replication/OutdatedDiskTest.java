@@ -66,6 +66,23 @@ class OutdatedDiskTest {
         assertThat(volume.map.device(TARGET).getVerifyVersion()).isPositive();
     }
 
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1})
+    void its_replica_counts_when_the_only_holder_is_given_up(int position) {
+        var volume = filled("3", GIB);
+        var chunk = volume.map.chunks(Role.DATA).stream().filter(one -> one.isOn(ABSENT)).findFirst().orElseThrow();
+        var block = new Extent(chunk.blocks().start(), 1);
+        var present = chunk.copies().stream().filter(volume.map::isIn).toList();
+        var image = present.get(position);
+        volume.maps.markOutdated(volume.draft, image.device());
+        present.forEach(copy -> miss(volume, chunk, copy.device(), List.of(block)));
+
+        volume.order(ManageCopies.newBuilder().addRemove(ABSENT).setForce(true));
+        volume.plan();
+
+        assertThat(present).filteredOn(copy -> !volume.map.missesAny(copy, block)).containsExactly(image);
+    }
+
     @Test
     void what_an_absent_disk_misses_holds_up_no_repair_of_another() {
         var volume = filled("3", 500 * GIB);
