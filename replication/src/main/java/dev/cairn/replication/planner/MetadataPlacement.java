@@ -47,7 +47,8 @@ final class MetadataPlacement {
                 break;
             }
             for (int i = taken.size(); i < layout.required(); i++) {
-                spares.reclaim(draft, layout, taken, draft.chunkUnits, _ -> true).ifPresent(domain -> taken.add(domain.nr()));
+                spares.reclaim(draft, domain -> layout.admits(domain.nr(), taken), draft.chunkUnits, _ -> true)
+                        .ifPresent(domain -> taken.add(domain.nr()));
             }
         }
         return addresses.end;

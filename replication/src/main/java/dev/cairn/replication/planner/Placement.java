@@ -249,8 +249,11 @@ public final class Placement {
             return CopiesReport.ConversionWait.FOR_NOTHING;
         }
         if (!pass.wantedUnits.isEmpty() && !health.converts && shortfallBytes() == 0) {
-            pass.wantedUnits.forEach((nr, units) -> Rebalancing.vacate(draft, draft.room.device(nr).domain(), units, pieces,
+            pass.wantedUnits.forEach((nr, units) -> Rebalancing.vacate(draft, spares, draft.room.device(nr).domain(), units, pieces,
                     health::isRegular));
+            if (draft.waitsForRoom) {
+                return CopiesReport.ConversionWait.FOR_NOTHING;
+            }
         }
         shrinkToLimit();
         if (!health.converts || pass.lacksRoom || !mayConvert()) {

@@ -47,26 +47,32 @@ final class Rebalancing {
 
     /// A copy may be allowed only on a disk that is full, while the room lies on disks that have other copies of its chunk.
     /// Copies of other chunks then make way, all at once, because each round of moves waits for a verification. Free ones go first.
-    static void vacate(StepDraft draft, Domain from, long wantedUnits, List<Piece> pieces, Predicate<Chunk> isRegular) {
+    /// Where spare chunks have that room, they give it up, and the next step moves the copies.
+    static void vacate(StepDraft draft, Spares spares, Domain from, long wantedUnits, List<Piece> pieces, Predicate<Chunk> isRegular) {
         var room = draft.room;
-        var open = room.domains().stream().filter(domain -> domain != from && domain.freeUnits > 0).toList();
+        long reclaimedUnits = 0;
         for (var piece : pieces.stream().sorted(Comparator.comparing(one -> !one.free)).toList()) {
-            if (open.isEmpty() || from.projectedUnits() >= wantedUnits || draft.isFull()) {
+            long lackingUnits = wantedUnits - from.projectedUnits() - reclaimedUnits;
+            if (lackingUnits <= 0 || draft.isFull()) {
                 return;
             }
             var chunk = piece.chunk;
             var source = chunk.copies().stream().filter(copy -> room.domain(copy) == from && !isPreferred(draft, copy)).findFirst();
-            if (source.isPresent() && !piece.changed && isRegular.test(chunk)) {
-                long wholeUnits = Room.units(chunk, source.get().k());
-                // The last room of a volume may be less than a chunk.
-                long units = open.stream().anyMatch(to -> to.fits(wholeUnits)) ? wholeUnits
-                        : Math.min(wholeUnits, wantedUnits - from.projectedUnits());
-                open.stream().filter(to -> to.fits(units) && draft.mayMove(chunk, source.get(), to.nr()))
-                        .max(Comparator.comparingLong(to -> to.freeUnits))
-                        .ifPresent(to -> {
-                            var _ = draft.shorten(piece, source.get().k(), units);
-                            draft.moveCopy(piece, source.get(), room.deviceIn(to, units, List.of()));
-                        });
+            if (source.isEmpty() || piece.changed || !isRegular.test(chunk)) {
+                continue;
+            }
+            Predicate<Domain> suitable = to -> to != from && draft.mayMove(chunk, source.get(), to.nr());
+            long wholeUnits = Room.units(chunk, source.get().k());
+            // The last room of a volume may be less than a chunk.
+            long units = room.domains().stream().anyMatch(to -> to != from && to.fits(wholeUnits)) ? wholeUnits
+                    : Math.min(wholeUnits, lackingUnits);
+            var open = room.domains().stream().filter(to -> to.fits(units) && suitable.test(to))
+                    .max(Comparator.comparingLong(to -> to.freeUnits));
+            if (open.isPresent()) {
+                var _ = draft.shorten(piece, source.get().k(), units);
+                draft.moveCopy(piece, source.get(), room.deviceIn(open.get(), units, List.of()));
+            } else if (!piece.spare && spares.reclaim(draft, suitable, units, spare -> !spare.reserved).isPresent()) {
+                reclaimedUnits += units;
             }
         }
     }

@@ -132,15 +132,16 @@ final class Reconciliation {
         while (kept.size() < layout.copies() - deferredCopies) {
             var taken = kept.stream().map(Copy::device).toList();
             long units = Room.units(piece.chunk, layout.k());
-            var domain = room.domains().stream().filter(one -> one.freeUnits > 0 && layout.admits(one.nr(), taken)).max(
+            Predicate<Domain> admitted = one -> layout.admits(one.nr(), taken);
+            var domain = room.domains().stream().filter(one -> one.freeUnits > 0 && admitted.test(one)).max(
                     Comparator.<Domain>comparingInt(one -> -layout.neighbours(one.nr(), taken)).thenComparingLong(Domain::projectedUnits));
             if (domain.isEmpty()) {
                 if (!spread.isAllIn()
-                        || (!mayGo && spares.reclaim(draft, layout, taken, units, other -> mayDisplace(piece, other)).isPresent())) {
+                        || (!mayGo && spares.reclaim(draft, admitted, units, other -> mayDisplace(piece, other)).isPresent())) {
                     return Search.WAITS;
                 }
                 if (!piece.spare && (layout.code().hasParity() || kept.size() < layout.required())) {
-                    room.domains().stream().map(Domain::nr).filter(nr -> layout.admits(nr, taken))
+                    room.domains().stream().filter(admitted).map(Domain::nr)
                             .min(Comparator.comparingLong(nr -> wantedUnits.getOrDefault(nr, 0L)))
                             .ifPresent(nr -> wantedUnits.merge(nr, units, Long::sum));
                 }

@@ -81,11 +81,11 @@ final class Spares {
                         .forEach(copy -> in(room.domain(copy)).add(piece)));
     }
 
-    /// Has spare chunks give up their places in one of the other domains, for the next step.
+    /// Has spare chunks give up their places in one of the suitable domains, for the next step.
     ///
     /// @return that domain; empty when there are none
-    Optional<Domain> reclaim(StepDraft draft, Layout layout, List<Integer> taken, long units, Predicate<Piece> allowed) {
-        var found = draft.room.domains().stream().filter(domain -> layout.admits(domain.nr(), taken) && canReclaim(domain, allowed))
+    Optional<Domain> reclaim(StepDraft draft, Predicate<Domain> suitable, long units, Predicate<Piece> allowed) {
+        var found = draft.room.domains().stream().filter(domain -> canReclaim(domain, allowed) && suitable.test(domain))
                 .max(Comparator.<Domain>comparingLong(domain -> domain.droppedUnits).thenComparingInt(domain -> in(domain).size()));
         found.ifPresent(domain -> {
             while (domain.droppedUnits < units && has(domain, allowed)) {

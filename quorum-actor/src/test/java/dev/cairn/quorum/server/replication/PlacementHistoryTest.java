@@ -36,6 +36,12 @@ class PlacementHistoryTest {
         unequal_disks_come_and_die_and_go_and_the_map_comes_to_rest(1_198_951_004);
     }
 
+    /// The only machines that may take the copy are full of data, and spare chunks have all the room on the others.
+    @Test
+    void spare_chunks_make_way_for_the_moves_that_a_removal_needs() {
+        unequal_disks_come_and_die_and_go_and_the_map_comes_to_rest(1_931_898_536);
+    }
+
     @Tag("simulation")
     @ParameterizedTest
     @MethodSource("seeds")
