@@ -379,8 +379,21 @@ final class History extends World {
         return !server.dead && map.devices().stream().allMatch(device -> device.getOut() == disk(device.getUuid()).destroyed)
                 && disks.stream().allMatch(disk -> disk.erased == null && !disk.isReverted() && disk.node.isUp())
                 && oracle.chunks().stream().allMatch(chunk -> chunk.staying().stream()
-                        .allMatch(copy -> !map.missesAny(copy, chunk.blocks()) || oracle.disk(copy).destroyed)
+                        .allMatch(copy -> !map.missesAny(copy, chunk.blocks()) || oracle.disk(copy).destroyed
+                                || awaitsDestroyedDisk(chunk, copy))
                         && (chunk.leaving().isEmpty() || chunk.staying().stream().anyMatch(copy -> oracle.disk(copy).destroyed)));
+    }
+
+    /// Without the destroyed disk, the new code's fragments could only be made anew from the former code. The server cannot know that
+    /// the disk stays away, and does not give up its fragments for a conversion.
+    private boolean awaitsDestroyedDisk(Chunk chunk, Copy fragment) {
+        var map = oracle.map;
+        var own = chunk.copies().stream().filter(copy -> copy.k() == fragment.k()).toList();
+        var onLiving = map.heldByAny(own.stream().filter(copy -> !oracle.disk(copy).destroyed).toList(), chunk.blocks());
+        var onAll = map.heldByAny(own, chunk.blocks());
+        return chunk.hasOtherCodeThan(fragment.k())
+                && map.missing(fragment).within(chunk.blocks().start(), chunk.blocks().end(), Integer.MAX_VALUE).stream()
+                        .allMatch(blocks -> onAll.contains(blocks) && !onLiving.overlaps(blocks));
     }
 
     private void recover() {
