@@ -1,9 +1,7 @@
 package dev.cairn.allocator;
 
 import com.google.protobuf.ByteString;
-import com.google.protobuf.CodedInputStream;
 import dev.cairn.block.Extent;
-import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -288,29 +286,9 @@ public final class ExtentSet {
     /// @throws IllegalArgumentException when the bytes are not the encoding of a set
     public static ExtentSet decode(ByteString bytes) {
         var set = new ExtentSet();
-        var loader = set.tree.new Loader();
-        decode(bytes.newCodedInput(), loader);
-        loader.finish();
+        set.tree.load(bytes);
         set.blocks = set.blocksWithin(0, Long.MAX_VALUE);
         return set;
-    }
-
-    /// Tells the extents of an encoded set without building it.
-    public static void decode(CodedInputStream in, Visitor visitor) {
-        try {
-            long count = in.readUInt64(), last = 0;
-            for (long i = 0; i < count; i++) {
-                long gap = in.readUInt64(), length = in.readUInt64();
-                if (gap < 0 || (gap == 0 && i > 0) || length <= 0 || Long.MAX_VALUE - last < gap || Long.MAX_VALUE - last - gap < length)
-                    throw new IllegalArgumentException("extent %d of %d: gap %d, length %d after block %d"
-                            .formatted(i, count, gap, length, last));
-                visitor.extent(last + gap, length);
-                last += gap + length;
-            }
-            if (!in.isAtEnd()) throw new IllegalArgumentException("something follows the last extent");
-        } catch (IOException e) {
-            throw new IllegalArgumentException("a set of extents is cut off or damaged: " + e.getMessage(), e);
-        }
     }
 
     @Override

@@ -164,12 +164,10 @@ final class ExtentTree {
     /// The blocks in `[from, to)`. Only the leaves at both ends are decoded.
     long blocksWithin(long from, long to) {
         if (from >= to || !(seek(from) && end() > from || next()) || start() >= to) return 0;
-        int fromG = g, fromL = l;
-        long sum = -LeafGroup.blocksOf(reader.read(groups[g], l), 0, i) - Math.max(0, from - start());
+        int fromG = g;
+        long sum = -groups[g].blocksOfFirst(l) - LeafGroup.blocksOf(reader.read(groups[g], l), 0, i) - Math.max(0, from - start());
         seek(to - 1);
-        for (int h = fromG; h <= g; h++)
-            for (int k = h == fromG ? fromL : 0, end = h == g ? l : groups[h].count; k < end; k++)
-                sum += groups[h].blocks(k);
+        for (int h = fromG; h <= g; h++) sum += groups[h].blocksOfFirst(h == g ? l : groups[h].count);
         return sum + LeafGroup.blocksOf(reader.read(groups[g], l), 0, i + 1) - Math.max(0, end() - to);
     }
 
@@ -182,39 +180,11 @@ final class ExtentTree {
         return encoder.bytes();
     }
 
-    /// Fills an empty tree in address order, and packs each group once. It leaves room, so that the first changes split nothing.
-    final class Loader implements ExtentSet.Visitor {
-        private final long[] leaf = new long[2 * (LEAF_MAX - LEAF_MAX / 16)];
-        private LeafGroup group = new LeafGroup();
-        private int size;
-
-        @Override
-        public void extent(long start, long blocks) {
-            if (2 * size == leaf.length) {
-                endLeaf();
-                if (group.count == GROUP_MAX - GROUP_MAX / 16) endGroup();
-            }
-            leaf[2 * size] = start;
-            leaf[2 * size++ + 1] = start + blocks;
-        }
-
-        void finish() {
-            if (size == 0) return;
-            endLeaf();
-            endGroup();
-        }
-
-        private void endLeaf() {
-            group.put(group.count++, Arrays.copyOf(leaf, 2 * size), size);
-            extents += size;
-            size = 0;
-        }
-
-        private void endGroup() {
-            group.packIfDue();
-            insertGroup(count, group);
-            group = new LeafGroup();
-        }
+    /// Fills an empty tree from a stored form.
+    void load(ByteString stored) {
+        var decoder = new LeafGroup.Decoder(stored);
+        while (decoder.hasNext()) insertGroup(count, decoder.next());
+        extents = decoder.extents;
     }
 
     // ---- changes at the place

@@ -30,7 +30,11 @@ final class LeafGroup {
     private byte[] packed = NO_BYTES;
     /// That of an open leaf is unknown from a change to the next question.
     private long[] blockSums = new long[1];
-    // Of packed leaves: their place in `packed`. The gap before a leaf's first extent may be out of date there.
+    /// The blocks of the leaves before each one, and of all. Empty from a change to the next question.
+    private long[] blocksBefore = PACKED;
+    // Of packed leaves: their place in `packed`, and the block behind their last extent. The gap before a leaf's first extent may be
+    // out of date in `packed`.
+    private long[] ends = new long[1];
     private int[] fromBytes = new int[1];
     private int[] toBytes = new int[1];
 
@@ -64,6 +68,7 @@ final class LeafGroup {
             openedCount++;
         }
         blockSums[at] = UNKNOWN;
+        blocksBefore = PACKED;
         return leaves[at];
     }
 
@@ -94,11 +99,13 @@ final class LeafGroup {
         System.arraycopy(sizes, from, to.sizes, at, length);
         System.arraycopy(leaves, from, to.leaves, at, length);
         System.arraycopy(blockSums, from, to.blockSums, at, length);
+        System.arraycopy(ends, from, to.ends, at, length);
         System.arraycopy(fromBytes, from, to.fromBytes, at, length);
         System.arraycopy(toBytes, from, to.toBytes, at, length);
     }
 
     private void makeRoom(int wanted) {
+        blocksBefore = PACKED;
         if (wanted > firsts.length) {
             resize(Math.min(ExtentTree.GROUP_MAX, wanted + wanted / 4));
         }
@@ -110,6 +117,7 @@ final class LeafGroup {
         sizes = Arrays.copyOf(sizes, room);
         leaves = Arrays.copyOf(leaves, room);
         blockSums = Arrays.copyOf(blockSums, room);
+        ends = Arrays.copyOf(ends, room);
         fromBytes = Arrays.copyOf(fromBytes, room);
         toBytes = Arrays.copyOf(toBytes, room);
     }
@@ -117,6 +125,7 @@ final class LeafGroup {
     void cutTo(int newCount) {
         Arrays.fill(leaves, newCount, count, PACKED);
         count = newCount;
+        blocksBefore = PACKED;
         if (count <= firsts.length / 2) {
             resize(count + count / 4);
         }
@@ -130,7 +139,18 @@ final class LeafGroup {
         return largest;
     }
 
-    long blocks(int at) {
+    /// The blocks of the first so many leaves.
+    long blocksOfFirst(int leafCount) {
+        if (blocksBefore == PACKED) {
+            blocksBefore = new long[count + 1];
+            for (int k = 0; k < count; k++) {
+                blocksBefore[k + 1] = blocksBefore[k] + blocks(k);
+            }
+        }
+        return blocksBefore[leafCount];
+    }
+
+    private long blocks(int at) {
         if (blockSums[at] == UNKNOWN) {
             blockSums[at] = blocksOf(leaves[at], 0, sizes[at]);
         }
@@ -153,14 +173,15 @@ final class LeafGroup {
         }
         if (count >= PACKED_LEAVES_MIN) {
             var encoder = new Encoder();
-            var ends = new int[fromBytes.length];
-            encoder.add(this, ends);
+            var endBytes = new int[fromBytes.length];
+            encoder.add(this, endBytes);
             packed = encoder.bytes().toByteArray();
-            toBytes = ends;
+            toBytes = endBytes;
             for (int k = 0; k < count; k++) {
                 blockSums[k] = blocks(k);
+                ends[k] = isPacked(k) ? ends[k] : leaves[k][2 * sizes[k] - 1];
                 leaves[k] = PACKED;
-                fromBytes[k] = k == 0 ? 0 : ends[k - 1];
+                fromBytes[k] = k == 0 ? 0 : endBytes[k - 1];
             }
         }
         openedCount = 0;
@@ -191,10 +212,96 @@ final class LeafGroup {
         return leaf;
     }
 
+    /// Cuts a stored form into packed groups, whose bytes it checks and takes as they are. It leaves room in leaves and groups, so
+    /// that the first changes split nothing.
+    static final class Decoder {
+        private static final int LEAF_EXTENTS = ExtentTree.LEAF_MAX - ExtentTree.LEAF_MAX / 16;
+        private static final int GROUP_LEAVES = ExtentTree.GROUP_MAX - ExtentTree.GROUP_MAX / 16;
+
+        final long extents;
+        private final byte[] window;
+        private ByteString rest;
+        private int readBytes;
+        private int windowBytes;
+        private long extentsLeft;
+        private long lastBlock;
+
+        Decoder(ByteString stored) {
+            rest = stored;
+            window = new byte[Math.min(stored.size(), 2 * VARINT_BYTES_MAX * LEAF_EXTENTS * GROUP_LEAVES)];
+            moveWindow();
+            extents = number();
+            extentsLeft = extents;
+        }
+
+        private void moveWindow() {
+            rest = rest.substring(readBytes);
+            readBytes = 0;
+            windowBytes = Math.min(window.length, rest.size());
+            rest.substring(0, windowBytes).copyTo(window, 0);
+        }
+
+        private long number() {
+            long number = 0;
+            for (int shift = 0; shift < 7 * VARINT_BYTES_MAX && readBytes < windowBytes; shift += 7) {
+                byte next = window[readBytes++];
+                number |= (long) (next & 0x7f) << shift;
+                if (next >= 0) {
+                    return number;
+                }
+            }
+            throw new IllegalArgumentException("a set of extents is cut off or damaged");
+        }
+
+        boolean hasNext() {
+            if (extentsLeft == 0 && readBytes < rest.size()) {
+                throw new IllegalArgumentException("something follows the last extent");
+            }
+            return extentsLeft > 0;
+        }
+
+        LeafGroup next() {
+            moveWindow();
+            var group = new LeafGroup();
+            group.resize((int) Math.min(GROUP_LEAVES, Math.ceilDiv(extentsLeft, LEAF_EXTENTS)));
+            while (group.count < group.firsts.length) {
+                readLeaf(group, group.count++);
+            }
+            group.packed = Arrays.copyOf(window, readBytes);
+            return group;
+        }
+
+        private void readLeaf(LeafGroup group, int at) {
+            group.leaves[at] = PACKED;
+            group.sizes[at] = (byte) Math.min(LEAF_EXTENTS, extentsLeft);
+            group.fromBytes[at] = readBytes;
+            long largest = 0;
+            long blocks = 0;
+            for (int k = 0; k < group.sizes[at]; k++) {
+                long gap = number();
+                long length = number();
+                if ((gap == 0 && extentsLeft < extents) || length == 0 || Long.MAX_VALUE - lastBlock - gap < length) {
+                    throw new IllegalArgumentException("extent %d of %d: gap %d, length %d after block %d"
+                            .formatted(extents - extentsLeft, extents, gap, length, lastBlock));
+                }
+                if (k == 0) {
+                    group.firsts[at] = lastBlock + gap;
+                }
+                lastBlock += gap + length;
+                largest = Math.max(largest, length);
+                blocks += length;
+                extentsLeft--;
+            }
+            group.largests[at] = largest;
+            group.blockSums[at] = blocks;
+            group.ends[at] = lastBlock;
+            group.toBytes[at] = readBytes;
+        }
+    }
+
     /// Makes the stored form of groups. It refers to each row of leaves that are still packed side by side, and encodes the rest.
     static final class Encoder {
         private final List<ByteString> pieces = new ArrayList<>();
-        private final Reader reader = new Reader();
         private final byte[] buffer = new byte[(2 * ExtentTree.LEAF_MAX + 1) * VARINT_BYTES_MAX];
         private int bufferedBytes;
         private int doneBytes;
@@ -237,7 +344,7 @@ final class LeafGroup {
             } while (next < group.count && group.isPacked(next) && group.fromBytes[next] == group.toBytes[next - 1]);
             pieces.add(UnsafeByteOperations.unsafeWrap(group.packed, from, group.toBytes[next - 1] - from));
             doneBytes = endBytes[next - 1];
-            lastBlock = reader.read(group, next - 1)[2 * group.sizes[next - 1] - 1];
+            lastBlock = group.ends[next - 1];
             return next;
         }
 

@@ -41,7 +41,7 @@ public record ServerAccount(ServerState state, ByteString encodedFree) implement
 
     @Override
     public void unusedData(BiConsumer<String, Extent> visitor) {
-        ExtentSet.decode(encodedFree.newCodedInput(), (start, count) -> visitor.accept("free", new Extent(start, count)));
+        ExtentSet.decode(encodedFree).forEach((start, count) -> visitor.accept("free", new Extent(start, count)));
         state.unusedData(visitor);
     }
 }
