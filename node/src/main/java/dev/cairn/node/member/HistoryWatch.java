@@ -61,7 +61,6 @@ public final class HistoryWatch implements AutoCloseable {
     private final Map<Port, Long> askedNanos = new HashMap<>();
     private final CompletableFuture<String> superseded = new CompletableFuture<>();
     private volatile Optional<HistoryRule> known;
-    private boolean refreshed;
     private boolean stored;
 
     /// Fails if the node must not start with the disks that it has opened.
@@ -78,6 +77,10 @@ public final class HistoryWatch implements AutoCloseable {
         var refused = known.map(disks::judge).orElse(List.of());
         if (!refused.isEmpty()) {
             throw file.refusal(known.orElseThrow(), refused);
+        }
+        // This reads the server's whole state, for which the heap has room only until the slot runs. An only slot's rule is from there.
+        if (labels.label().slots().all().size() > 1) {
+            known = known.map(file::refreshed);
         }
     }
 
@@ -124,10 +127,7 @@ public final class HistoryWatch implements AutoCloseable {
         var heard = askServer();
         if (heard.filter(CopiesReport::hasJournal).isPresent()) {
             known = heard.map(HistoryRule::of);
-        } else if (!refreshed) {
-            known = known.map(file::refreshed);
         }
-        refreshed = true;
         var out = heard.stream().flatMap(report -> report.getDevicesList().stream()).map(CopiesReport.Device::getDevice)
                 .filter(VolumeDevice::getOut).toList();
         var missing = (heard.isPresent() ? out.stream().map(device -> PortProbe.port(device.getLinkAddress(), device.getLinkPort()))
