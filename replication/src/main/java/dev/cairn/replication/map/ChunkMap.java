@@ -242,6 +242,17 @@ public final class ChunkMap {
         return !devices.get(copy.device()).getOut();
     }
 
+    /// The chunk's copies whose devices are in.
+    public List<Copy> copiesIn(Chunk chunk) {
+        var in = new ArrayList<Copy>(chunk.copies().size());
+        for (var copy : chunk.copies()) {
+            if (isIn(copy)) {
+                in.add(copy);
+            }
+        }
+        return in;
+    }
+
     /// In the order of their blocks.
     public Collection<Chunk> chunks(Role space) {
         return Collections.unmodifiableCollection(space(space).values());

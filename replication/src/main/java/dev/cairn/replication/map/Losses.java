@@ -2,8 +2,7 @@ package dev.cairn.replication.map;
 
 import java.util.Arrays;
 import java.util.List;
-import java.util.Objects;
-import java.util.function.Function;
+import java.util.function.ToIntFunction;
 import org.jspecify.annotations.NullMarked;
 
 /// Counts the failures that destroy a block.
@@ -12,10 +11,10 @@ public final class Losses {
     private Losses() {}
 
     /// The fewest failure domains without which the copies cannot be decoded. Of two codes the stronger one counts.
-    public static int fatal(List<Copy> copies, Function<Copy, Object> domain) {
+    public static int fatal(List<Copy> copies, ToIntFunction<Copy> domain) {
         int fatal = 0;
         // Plans and reports ask this several times for each chunk, so it uses arrays.
-        var domains = new Object[copies.size()];
+        var domains = new int[copies.size()];
         var indexes = new int[copies.size()];
         for (int k = 1, left = copies.size(); k <= Code.K_MAX && left > 0; k *= 2) {
             int count = 0;
@@ -23,10 +22,10 @@ public final class Losses {
                 var copy = copies.get(i);
                 if (copy.k() == k) {
                     left--;
-                    domains[count] = domain.apply(copy);
+                    domains[count] = domain.applyAsInt(copy);
                     indexes[count] = 0;
                     int at = 0;
-                    while (!Objects.equals(domains[at], domains[count])) {
+                    while (domains[at] != domains[count]) {
                         at++;
                     }
                     indexes[at] |= 1 << copy.index();

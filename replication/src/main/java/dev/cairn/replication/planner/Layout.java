@@ -5,8 +5,8 @@ import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.Losses;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.function.Function;
 import java.util.function.LongPredicate;
+import java.util.function.ToIntFunction;
 import java.util.random.RandomGenerator;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.NullMarked;
@@ -52,17 +52,17 @@ public record Layout(Spread spread, Code code, Width now, Width wanted, int requ
 
     /// Whether the copies are as safe as the others. Safety beyond that of [#protects] does not count.
     boolean protectsAsWell(List<Copy> copies, List<Copy> others, int fatalDisks) {
-        Function<Copy, Object> machine = copy -> spread.machine(copy.device());
-        Function<Copy, Object> drive = copy -> spread.drive(copy.device());
+        ToIntFunction<Copy> machine = copy -> spread.machine(copy.device());
+        ToIntFunction<Copy> drive = copy -> spread.drive(copy.device());
         return Losses.fatal(copies, machine) >= Math.min(Losses.fatal(others, machine), Math.ceilDiv(fatalDisks, wanted.perMachine))
                 && Losses.fatal(copies, drive) >= Math.min(Losses.fatal(others, drive), fatalDisks);
     }
 
     /// Whether the device may take a copy of a chunk that has copies on the others.
     boolean admits(int deviceNr, List<Integer> others) {
-        var drive = spread.drive(deviceNr);
+        int drive = spread.drive(deviceNr);
         for (int other : others) {
-            if (spread.drive(other).equals(drive)) {
+            if (spread.drive(other) == drive) {
                 return doubles;
             }
         }
@@ -71,10 +71,10 @@ public record Layout(Spread spread, Code code, Width now, Width wanted, int requ
 
     /// How many of the others are in the device's machine.
     int neighbours(int deviceNr, List<Integer> others) {
-        var machine = spread.machine(deviceNr);
+        int machine = spread.machine(deviceNr);
         int count = 0;
         for (int other : others) {
-            count += spread.machine(other).equals(machine) ? 1 : 0;
+            count += spread.machine(other) == machine ? 1 : 0;
         }
         return count;
     }

@@ -91,7 +91,7 @@ final class MetadataPlacement {
     }
 
     private boolean mayMove(Chunk chunk, Copy source, int toNr) {
-        return spread.machine(source.device()).equals(spread.machine(toNr)) && draft.mayMove(chunk, source, toNr);
+        return spread.machine(source.device()) == spread.machine(toNr) && draft.mayMove(chunk, source, toNr);
     }
 
     /// @return the units that the device has no room for

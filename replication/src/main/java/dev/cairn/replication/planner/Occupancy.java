@@ -91,7 +91,7 @@ public final class Occupancy {
             for (var chunk : occupied) {
                 // The first chunk never gives up its place, and a read of an unreachable one would wait.
                 if (chunk.blocks().start() > 0 && mayMove.test(chunk.blocks())
-                        && Copy.areDecodable(chunk.copies().stream().filter(map::isIn).toList())) {
+                        && Copy.areDecodable(map.copiesIn(chunk))) {
                     long used = pools.usedDataBlocks(chunk.blocks());
                     if (pools.dataSnapshots().hasNoneOf(chunk.blocks(), used)) {
                         boolean degraded = chunk.staying().stream().filter(spread::isUsable).count() < spread.copies(Role.DATA);

@@ -9,7 +9,6 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.Losses;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -23,7 +22,7 @@ public final class Protection {
     private final MissingSums sums;
     private final boolean withUsage;
     private final Map<Integer, CopiesReport.Device.Builder> devices = new LinkedHashMap<>();
-    private final Map<Integer, String> drives = new HashMap<>();
+    private final int[] drives;
     private final CopiesReport.Builder report = CopiesReport.newBuilder().setFewestMachines(Integer.MAX_VALUE)
             .setFewestDisks(Integer.MAX_VALUE).setFewestMetadataCopies(Integer.MAX_VALUE);
 
@@ -33,7 +32,7 @@ public final class Protection {
         this.spread = spread;
         this.sums = sums;
         this.withUsage = withUsage;
-        map.devices().forEach(device -> drives.put(device.getNr(), Spread.drive(device)));
+        drives = Spread.numbered(map.devices(), Spread::drive);
     }
 
     /// @param withUsage also count the used bytes of each device
@@ -83,7 +82,7 @@ public final class Protection {
             if (withUsage) {
                 device.setUsedBytes(device.getUsedBytes() + usedBytes / copy.k());
             }
-            if (map.isIn(copy)) {
+            if (!device.getDevice().getOut()) {
                 in.add(copy);
                 behindBytes = Math.max(behindBytes, missingBytes);
                 if (missingBytes == 0) {
@@ -102,14 +101,14 @@ public final class Protection {
             }
         }
         if (!areEnough(chunk, whole)) {
-            long bytes = areEnough(chunk, in) ? behindBytes : usedBytes(space, List.of(blocks));
+            long bytes = in.size() > whole.size() && areEnough(chunk, in) ? behindBytes : usedBytes(space, List.of(blocks));
             report.setUnderprotectedBytes(report.getUnderprotectedBytes() + bytes);
         }
         if (chunk.hasOtherCodeThan(spread.layout(space).k())) {
             report.setUnconvertedBytes(report.getUnconvertedBytes() + usedBytes(space, List.of(blocks)));
         }
         report.setFewestMachines(Math.min(report.getFewestMachines(), Losses.fatal(whole, copy -> spread.machine(copy.device()))))
-                .setFewestDisks(Math.min(report.getFewestDisks(), Losses.fatal(whole, copy -> drives.get(copy.device()))));
+                .setFewestDisks(Math.min(report.getFewestDisks(), Losses.fatal(whole, copy -> drives[copy.device()])));
         if (space == Role.METADATA) {
             report.setFewestMetadataCopies(Math.min(report.getFewestMetadataCopies(), chunk.copies().size()));
         }

@@ -65,7 +65,7 @@ final class Reconciliation {
         if (piece.spare) {
             return piece.chunk.space() == Role.DATA ? Integer.MAX_VALUE - 1 : Integer.MAX_VALUE;
         }
-        return Losses.fatal(piece.chunk.copies().stream().filter(map::isIn).toList(), copy -> spread.domain(copy.device()));
+        return Losses.fatal(map.copiesIn(piece.chunk), copy -> spread.domain(copy.device()));
     }
 
     private void handle(Piece piece) {
@@ -175,7 +175,7 @@ final class Reconciliation {
                 .filter(copy -> health.isLost(copy) && !map.missesAny(copy, piece.chunk.blocks()))
                 .collect(Collectors.groupingBy(copy -> spread.machine(copy.device())));
         return byMachine.entrySet().stream().mapToInt(lost -> piece.chunk.hasFragments()
-                && spread.usable().stream().noneMatch(device -> device.getNodeId().equals(lost.getKey())) ? lost.getValue().size() : 1)
-                .max().orElse(0);
+                && spread.usable().stream().noneMatch(device -> spread.machine(device.getNr()) == lost.getKey())
+                ? lost.getValue().size() : 1).max().orElse(0);
     }
 }

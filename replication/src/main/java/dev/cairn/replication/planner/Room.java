@@ -10,13 +10,13 @@ import dev.cairn.replication.map.Copy;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.ToLongFunction;
 import java.util.random.RandomGenerator;
+import java.util.stream.Stream;
 
 /// The places that no copy takes on the usable devices that are in, during one step of [Placement]. Sizes are in units of 64 KiB.
 final class Room {
@@ -56,9 +56,10 @@ final class Room {
         }
     }
 
-    private final Map<String, Domain> domains = new TreeMap<>();
-    private final Map<Integer, Device> devices = new HashMap<>();
-    private final Map<String, List<Domain>> machines = new TreeMap<>();
+    private final Map<Integer, Domain> domains = new TreeMap<>();
+    /// By number; null for a device that takes no new copies.
+    private final Device[] devices;
+    private final Map<Integer, List<Domain>> machines = new TreeMap<>();
     private final Spread spread;
     /// Stands for the devices that take no new copies.
     private final Domain nowhere = new Domain();
@@ -67,29 +68,32 @@ final class Room {
     Room(ChunkMap map, Spread spread, RandomGenerator random) {
         this.random = random;
         this.spread = spread;
+        devices = new Device[map.nextDeviceNr()];
         for (var device : spread.usable()) {
             long first = Math.ceilDiv(device.getFirstByte(), UNIT_BYTES);
             long units = device.getEndByte() / UNIT_BYTES - first;
             if (!device.getOut() && units > 0) {
                 // Fragments need their own drives also while they are converted to replicas.
-                var name = map.hasParity() ? spread.drive(device.getNr()) : spread.domain(device.getNr());
-                var domain = domains.computeIfAbsent(name, _ -> new Domain());
+                int domainNr = map.hasParity() ? spread.drive(device.getNr()) : spread.domain(device.getNr());
+                var domain = domains.computeIfAbsent(domainNr, _ -> new Domain());
                 domain.devices.add(new Device(device.getNr(), domain, new ExtentSet(List.of(new Extent(first, units)))));
                 domain.sizeUnits += units;
-                devices.put(device.getNr(), domain.devices.getLast());
+                devices[device.getNr()] = domain.devices.getLast();
             }
         }
-        var taken = new HashMap<Integer, List<Extent>>();
+        var taken = Stream.<List<Extent>>generate(ArrayList::new).limit(devices.length).toList();
         for (var space : Role.values()) {
-            for (var chunk : map.chunks(space)) {
+            map.chunks(space).forEach(chunk -> {
                 for (var copy : chunk.copies()) {
-                    note(taken.computeIfAbsent(copy.device(), _ -> new ArrayList<>()), copy, chunk);
+                    note(taken.get(copy.device()), copy, chunk);
                 }
                 count(chunk, 1);
-            }
+            });
         }
-        devices.forEach((nr, device) -> taken.getOrDefault(nr, List.of()).forEach(device.free::exclude));
-        devices.values().forEach(device -> device.domain.freeUnits += device.free.blocks());
+        domains.values().stream().flatMap(domain -> domain.devices.stream()).forEach(device -> {
+            taken.get(device.nr).forEach(device.free::exclude);
+            device.domain.freeUnits += device.free.blocks();
+        });
         domains.values().forEach(domain -> machines.computeIfAbsent(spread.machine(domain.nr()), _ -> new ArrayList<>()).add(domain));
     }
 
@@ -131,13 +135,13 @@ final class Room {
     }
 
     Domain domain(Copy copy) {
-        var device = devices.get(copy.device());
+        var device = devices[copy.device()];
         return device == null ? nowhere : device.domain;
     }
 
     /// Null when it takes no new copies.
     Device device(int nr) {
-        return devices.get(nr);
+        return devices[nr];
     }
 
     /// By machine, one figure of each domain.

@@ -10,7 +10,7 @@ import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
 import java.time.Duration;
 import java.util.Collection;
-import java.util.HashMap;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
@@ -36,14 +36,16 @@ public final class Spread {
     final long unixSeconds;
     private final long rebuildAfterSeconds;
     private final Map<Integer, VolumeDevice> usable = new TreeMap<>();
-    private final Map<Integer, String> machines = new HashMap<>();
-    private final Map<Integer, String> drives = new HashMap<>();
+    // By device number, because a plan asks for each copy of the map. Machines and drives are numbered in the order of their names.
+    private final int[] machines;
+    private final int[] drives;
+    private final boolean[] isUsable;
     /// By machine, the bytes of each drive.
     private final List<long[]> stayingBytes;
     private final List<long[]> usableBytes;
     private final Layout metadata;
     /// By k.
-    private final Map<Integer, Layout> data = new HashMap<>();
+    private final Layout[] data = new Layout[Code.K_MAX + 1];
 
     public Spread(Collection<VolumeDevice> devices, CopyPolicy policy, long unixSeconds) {
         this.policy = policy;
@@ -52,14 +54,22 @@ public final class Spread {
         var staying = devices.stream().filter(device -> !device.getRemoving()).toList();
         // Copies on the partitions of an only disk still help against bad sectors.
         boolean byDrive = staying.stream().map(Spread::drive).distinct().count() > 1;
-        for (var device : devices) {
-            machines.put(device.getNr(), device.getNodeId());
-            drives.put(device.getNr(), device.getNodeId() + " " + (byDrive ? drive(device) : "disk " + disk(device.getNr())));
-        }
+        machines = numbered(devices, VolumeDevice::getNodeId);
+        drives = numbered(devices, device -> device.getNodeId() + " " + (byDrive ? drive(device) : "disk " + disk(device.getNr())));
         staying.stream().filter(device -> !isLost(device)).forEach(device -> usable.put(device.getNr(), device));
+        isUsable = new boolean[drives.length];
+        usable.keySet().forEach(nr -> isUsable[nr] = true);
         stayingBytes = byMachine(staying);
         usableBytes = byMachine(usable.values());
         metadata = metadataLayout();
+    }
+
+    /// By device number, the rank of the device's name among all names.
+    static int[] numbered(Collection<VolumeDevice> devices, Function<VolumeDevice, String> name) {
+        var names = devices.stream().map(name).distinct().sorted().toList();
+        var ranks = new int[devices.stream().mapToInt(VolumeDevice::getNr).max().orElse(0) + 1];
+        devices.forEach(device -> ranks[device.getNr()] = Collections.binarySearch(names, name.apply(device)));
+        return ranks;
     }
 
     private List<long[]> byMachine(Collection<VolumeDevice> devices) {
@@ -130,7 +140,7 @@ public final class Spread {
     }
 
     boolean isUsable(Copy copy) {
-        return usable.containsKey(copy.device());
+        return isUsable[copy.device()];
     }
 
     Collection<VolumeDevice> usable() {
@@ -148,22 +158,22 @@ public final class Spread {
         return space == Role.METADATA && policy.getMetadataCopies() == 0 ? Math.min(wanted, replicasMin(policy)) : wanted;
     }
 
-    String machine(int deviceNr) {
-        return machines.get(deviceNr);
+    int machine(int deviceNr) {
+        return machines[deviceNr];
     }
 
-    String drive(int deviceNr) {
-        return drives.get(deviceNr);
+    int drive(int deviceNr) {
+        return drives[deviceNr];
     }
 
-    String domain(int deviceNr) {
+    int domain(int deviceNr) {
         return stayingBytes.size() > 1 && policy.getDataK() <= 1 ? machine(deviceNr) : drive(deviceNr);
     }
 
     /// Decides which of a machine's copies stays when a second machine joins. The first one would leave the other disks without data.
     int lot(Copy copy, Chunk chunk) {
         for (var other : chunk.copies()) {
-            if (!domain(other.device()).equals(domain(copy.device()))) {
+            if (domain(other.device()) != domain(copy.device())) {
                 return 0;
             }
         }
@@ -177,8 +187,10 @@ public final class Spread {
 
     /// For the copies with this k. Data that awaits its conversion keeps the protection that it had.
     Layout layout(Role space, int k) {
-        var known = space == Role.METADATA ? metadata : data.get(k);
-        return known != null ? known : data.computeIfAbsent(k, _ -> dataLayout(code(policy, k)));
+        if (space == Role.DATA && data[k] == null) {
+            data[k] = dataLayout(code(policy, k));
+        }
+        return space == Role.METADATA ? metadata : data[k];
     }
 
     private Layout dataLayout(Code asked) {

@@ -287,7 +287,9 @@ final class CopyDesk {
         var map = maps.map();
         var chunk = map.chunkAt(space, first.start());
         var blocks = chunk.hasOtherCodeThan(chunk.widestK()) ? chunk.blocks() : first;
-        return Losses.fatal(chunk.copies().stream().filter(copy -> map.isIn(copy) && !map.missesAny(copy, blocks)).toList(), copy -> copy);
+        var complete = map.copiesIn(chunk);
+        complete.removeIf(copy -> map.missesAny(copy, blocks));
+        return Losses.fatal(complete, complete::indexOf);
     }
 
     private boolean yields(long nowNanos) {
