@@ -40,9 +40,10 @@ def operations(cluster, age, files):
 
 
 def gauges(cluster):
+    # The metrics come first, because the full collection would count as the longest step.
+    found = re.findall(r"^cairn_(?:free_extents|server_step_longest_seconds|term) .*", fetch(cluster.states[0], "metrics"), re.M)
     run(JDK / "bin/jcmd", cluster.pid(0), "GC.run")
     used_kib = int(re.search(r"used (\d+)K", run(JDK / "bin/jcmd", cluster.pid(0), "GC.heap_info"))[1])
-    found = re.findall(r"^cairn_(?:free_extents|server_step_longest_seconds|term) .*", fetch(cluster.states[0], "metrics"), re.M)
     print(f"live heap {used_kib >> 10} MiB", *found, sep=", ", flush=True)
 
 
