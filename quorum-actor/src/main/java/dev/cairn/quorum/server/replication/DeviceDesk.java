@@ -244,7 +244,9 @@ public final class DeviceDesk {
     /// A node at another place has a clone of the device while the owner reports it, and is not listened to. An older clone would cost
     /// the device its copies, so that one is refused also while only the owner's mount is heard.
     private boolean isClone(VolumeDevice device, VolumeDevice reported) {
-        boolean elsewhere = !device.getNodeId().equals(reported.getNodeId()) || !device.getLinkAddress().equals(reported.getLinkAddress())
+        // The record of a new volume's disk has no address yet.
+        boolean elsewhere = !device.getNodeId().equals(reported.getNodeId())
+                || (device.getOpening() != 0 && !device.getLinkAddress().equals(reported.getLinkAddress()))
                 || Incarnations.areCopies(device.getNodeIncarnation(), reported.getNodeIncarnation());
         return elsewhere && (!device.getOut() || !nodes.isOut(device) || (reported.getGeneration() < device.getGeneration()
                 && state.mounts().values().stream().anyMatch(mount -> mount.nodeId.equals(device.getNodeId())

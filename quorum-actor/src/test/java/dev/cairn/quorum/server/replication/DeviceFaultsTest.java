@@ -4,6 +4,7 @@ import static dev.cairn.quorum.server.replication.PlacedVolume.GIB;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.server.decision.ServerSettings;
@@ -127,6 +128,15 @@ class DeviceFaultsTest {
         volume.setOut(0, false);
         volume.devices.heard(volume.draft, stalled);
         assertThat(sick().getOut()).isTrue();
+    }
+
+    @Test
+    void the_first_report_of_a_new_volumes_disk_counts_at_once() {
+        cluster(0, "b");
+        var unopened = sick().toBuilder().clearOpening().clearLinkAddress().setOut(true);
+        volume.maps.change(volume.draft, ChunkMapDelta.newBuilder().addDevices(unopened));
+        report(unopened.setLinkAddress("here").setOpening(2), "");
+        assertThat(sick().getLinkAddress()).isEqualTo("here");
     }
 
     @Test
