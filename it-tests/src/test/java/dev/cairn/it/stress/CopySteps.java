@@ -1,5 +1,7 @@
 package dev.cairn.it.stress;
 
+import static dev.cairn.it.posix.Posix.SELF;
+import static dev.cairn.it.stress.Answers.ok;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.it.OwnedCluster.Machine;
@@ -113,6 +115,40 @@ final class CopySteps {
         nodes.away.destroy();
         nodes.away = null;
         nodes.join();
+    }
+
+    /// The volume is filled and thinned out until every chunk has only short gaps. Compaction has to make room for a rebuild again,
+    /// although a node is killed meanwhile, and moves the blocks of the tree too.
+    static void compact(Run run) throws IOException {
+        makeWhole(run);
+        SpaceSteps.makeRoom(run);
+        for (var name : List.copyOf(run.snapshots.keySet())) {
+            SnapshotSteps.delete(run, name);
+        }
+        var path = run.side(0).resolve(run.newName());
+        try (var file = Descriptor.open(path, Linux.O_CREAT | Linux.O_WRONLY)) {
+            long bytes = 0;
+            while (SELF.fallocate(file.fd(), 0, bytes, MIB) == 0) {
+                bytes += MIB;
+            }
+            for (long at = 0; at < bytes; at += MIB / 8) {
+                ok("punch", SELF.fallocate(file.fd(), Linux.PUNCH_HOLE | Linux.KEEP_SIZE, at, MIB / 8 * 3 / 4));
+            }
+        }
+        run.commit();
+        var nodes = nodes(run);
+        var before = Files.readAttributes(path, "unix:size,ctime,lastModifiedTime");
+        // Three replicas on three disks need another disk, whatever is compacted.
+        if (!nodes.copies().getRebuildForecast().equals("needs_device")) {
+            Run.await("a compaction", () -> nodes.copies().getCompactionBytesLeft() > 0);
+            leave(run);
+            makeWhole(run);
+            Run.awaiting("room for a rebuild").untilAsserted(() -> assertThat(nodes.copies().getRebuildForecast()).isEqualTo("fits"));
+        }
+        path = run.side(0).resolve(path.getFileName());
+        assertThat(Files.readAttributes(path, "unix:size,ctime,lastModifiedTime")).isEqualTo(before);
+        ReadSteps.compareTree(run, run.anyNode());
+        Run.unlink(path);
     }
 
     /// All machines stop in order and lose their state directories. Their disks bring everything back.

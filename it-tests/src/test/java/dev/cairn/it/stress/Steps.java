@@ -81,6 +81,7 @@ final class Steps {
             new Kind("add-or-remove-device", 2, CopySteps::addOrRemoveDevice),
             new Kind("copies", 1, CopySteps::changeCopies),
             new Kind("flip-bit", 1, CopySteps::flipBit),
+            new Kind("compact", 1, CopySteps::compact),
             new Kind("recover", 1, CopySteps::recover));
 
     /// They cost a node's start each, so only the long form has them unasked.
@@ -109,11 +110,11 @@ final class Steps {
         return possible.stream().filter(kind -> named.contains(kind) != without).toList();
     }
 
-    /// A whole round on a cluster takes minutes. This one has the cluster's own kinds but the slowest, among a few of the common ones.
+    /// A whole round on a cluster takes minutes. This one has the cluster's own kinds but the two slowest, among a few of the common ones.
     static List<Kind> shortOnCluster() {
         var common = Stream.of("write", "direct-write", "mapped-write", "append", "fallocate", "read", "create", "rename", "snapshot",
                 "compare-snapshot", "release", "fill", "kept-paths").map(Steps::kind);
-        return Stream.concat(common, OF_CLUSTER.stream().filter(kind -> !kind.name.equals("recover")))
+        return Stream.concat(common, OF_CLUSTER.stream().filter(kind -> !List.of("compact", "recover").contains(kind.name)))
                 .map(kind -> new Kind(kind.name, Math.ceilDiv(kind.perRound, 4), kind.action)).toList();
     }
 
