@@ -303,6 +303,7 @@ public final class DeviceDesk {
                 .setMedium(reported.getMedium()).setDrive(reported.getDrive()).setUseCount(useCount + 1),
                 oldImage ? "it is older than it was" : faults.isFaulted(device) ? device.getWhyOut() : "its node has just opened it");
         if (oldImage) {
+            LOG.warn("{} is an older image of itself, and is written anew once its partners are verified", ChunkIo.describe(device));
             outdated(draft, device.getNr(), _ -> true);
         } else if (heard.getPointsList().stream().anyMatch(JournalPoint::getGivenUp)) {
             // Most of its blocks are sound, so they do not yield to a device that may be as bad or never come back.

@@ -110,11 +110,13 @@ final class VerificationDesk {
         }
     }
 
-    /// Asks for the passes that jobs for an outdated device have put off.
+    /// Asks for the passes that jobs for an outdated device have put off. A pass that is pending may still withhold further jobs, and
+    /// each new request would withhold them again.
     private void requestDeferred(DecisionDraft draft) {
         var deferred = maps.map().devices().stream().filter(device -> device.getVerifyAgain() && device.getVerifyVersion() == 0)
                 .map(device -> ChunkMap.unverified(device, true).build()).toList();
-        if (!deferred.isEmpty() && !copies.hasWork()) {
+        boolean pending = maps.map().devices().stream().anyMatch(device -> device.getVerifyAll() && !device.getOut());
+        if (!deferred.isEmpty() && !pending && !copies.hasWork()) {
             maps.change(draft, ChunkMapDelta.newBuilder().addAllDevices(deferred));
         }
     }

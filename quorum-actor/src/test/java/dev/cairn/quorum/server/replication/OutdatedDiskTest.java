@@ -10,9 +10,13 @@ import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
@@ -25,8 +29,12 @@ class OutdatedDiskTest {
     private static final int TARGET = 2;
 
     private static PlacedVolume filled(String code, long diskBytes) {
+        return filled(code, diskBytes, "abbcc");
+    }
+
+    private static PlacedVolume filled(String code, long diskBytes, String machines) {
         var volume = new PlacedVolume(diskBytes);
-        "abbcc".chars().forEach(machine -> volume.add(Character.toString(machine), diskBytes));
+        machines.chars().forEach(machine -> volume.add(Character.toString(machine), diskBytes));
         volume.order(ManageCopies.newBuilder().setPolicy(Code.parse(code).applyTo(CopyPolicy.newBuilder())));
         volume.settle();
         volume.fill(0.85);
@@ -56,14 +64,41 @@ class OutdatedDiskTest {
         List.copyOf(volume.map.devices()).forEach(volume::verified);
         for (int tick = 0; tick < 100; tick++) {
             volume.tick();
-            // No cross-check succeeds without the absent copy.
-            volume.copies.claim(RID, volume.nowNanos).ifPresent(job -> volume.copies.ended(volume.draft, RID, CopyJobEnded.newBuilder()
-                    .setId(job.getId()).addAllCopied(job.getTarget().getBlocksList()).addAllUnconfirmed(job.getTarget().getBlocksList())
-                    .build(), volume.nowNanos));
+            runUnconfirmedJob(volume);
         }
         assertThat(volume.map.missing().keySet()).noneMatch(copy -> copy.device() == TARGET);
         assertThat(volume.map.device(TARGET).getVerifyAll()).isTrue();
         assertThat(volume.map.device(TARGET).getVerifyVersion()).isPositive();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"2+2", "3"})
+    void partners_whose_passes_end_one_after_another_are_verified_at_most_twice(String code) {
+        var volume = filled(code, GIB, "aabbbccc");
+        volume.maps.markOutdated(volume.draft, TARGET);
+        List.copyOf(volume.map.chunks(Role.DATA)).forEach(chunk -> miss(volume, chunk, TARGET, List.of(chunk.blocks())));
+        var passes = new ArrayList<Integer>();
+        for (int round = 0; round < 100; round++) {
+            for (int tick = 0; tick < 4 || runUnconfirmedJob(volume); tick++) {
+                volume.tick();
+            }
+            volume.map.devices().stream().filter(device -> device.getVerifyVersion() != 0)
+                    .min(Comparator.comparingLong(VolumeDevice::getVerifyVersion)).ifPresent(device -> {
+                        passes.add(device.getNr());
+                        volume.verified(device);
+                    });
+        }
+        assertThat(volume.map.missing().keySet()).noneMatch(copy -> copy.device() == TARGET);
+        assertThat(passes).allSatisfy(nr -> assertThat(Collections.frequency(passes, nr)).as("in %s", passes).isLessThanOrEqualTo(2));
+    }
+
+    /// No cross-check succeeds without the absent copy.
+    private static boolean runUnconfirmedJob(PlacedVolume volume) {
+        var job = volume.copies.claim(RID, volume.nowNanos);
+        job.ifPresent(one -> volume.copies.ended(volume.draft, RID, CopyJobEnded.newBuilder().setId(one.getId())
+                .addAllCopied(one.getTarget().getBlocksList()).addAllUnconfirmed(one.getTarget().getBlocksList()).build(),
+                volume.nowNanos));
+        return job.isPresent();
     }
 
     @ParameterizedTest
