@@ -143,7 +143,8 @@ final class CopyDesk {
         var stuck = errors.stuckBy(Stuck::target);
         return map.missing().keySet().stream().filter(which).flatMap(copy -> map.missing().get(copy).toList().stream()
                 .flatMap(blocks -> stuck.containsKey(copy) ? stuck.get(copy).outside(blocks).stream() : Stream.of(blocks))
-                .flatMap(blocks -> map.chunks(copy.space(), blocks).stream()).filter(part -> isToBeFilled(part, copy)));
+                .flatMap(blocks -> map.chunks(copy.space(), blocks).stream())
+                .filter(part -> isToBeFilled(part, copy) && !FragmentRules.awaitsAbsentFragments(map, part, copy)));
     }
 
     private boolean isToBeFilled(Chunk chunk, Copy copy) {

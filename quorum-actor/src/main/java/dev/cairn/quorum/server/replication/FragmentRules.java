@@ -42,6 +42,19 @@ final class FragmentRules {
         return blank;
     }
 
+    /// Whether no job can make the fragment for any of these blocks: its own code needs absent devices, whose fragments are no remnants.
+    static boolean awaitsAbsentFragments(ChunkMap map, Chunk part, Copy fragment) {
+        var own = ofCode(fragment, part.copies());
+        return fragment.isFragment() && own.size() < part.copies().size()
+                && map.heldByAny(ofCode(fragment, map.copiesIn(part)), part.blocks()).isEmpty()
+                && keptBy(map, part, own).contains(part.blocks());
+    }
+
+    /// The blocks that a code gives when its absent devices have returned.
+    private static ExtentSet keptBy(ChunkMap map, Chunk part, List<Copy> code) {
+        return map.heldByAny(code.stream().filter(copy -> map.isIn(copy) || !part.leaving().contains(copy)).toList(), part.blocks());
+    }
+
     /// The **remnants** beside a fragment that misses blocks: too few of its code hold them, and another code has them. The remnants
     /// have to become missing, so that one job can make all fragments anew. It gives only the first ones, of one chunk.
     static List<CopyBlocks> remnants(ChunkMap map, Copy fragment, ExtentSet free) {
@@ -61,8 +74,7 @@ final class FragmentRules {
 
     private static void addRemnants(ChunkMap map, Chunk part, List<Copy> own, ExtentSet free, List<CopyBlocks> remnants) {
         var blocks = map.heldByAny(part.copies().stream().filter(copy -> !own.contains(copy) && map.isIn(copy)).toList(), part.blocks());
-        map.heldByAny(own.stream().filter(copy -> map.isIn(copy) || !part.leaving().contains(copy)).toList(), part.blocks()).toList()
-                .forEach(blocks::exclude);
+        keptBy(map, part, own).toList().forEach(blocks::exclude);
         for (var copy : own) {
             var held = blocks.toList().stream().flatMap(extent -> map.held(copy, extent).stream())
                     .flatMap(extent -> free.outside(extent).stream()).limit(CopyDesk.EXTENTS_PER_TICK).toList();

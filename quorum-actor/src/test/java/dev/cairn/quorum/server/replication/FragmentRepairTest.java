@@ -71,6 +71,20 @@ class FragmentRepairTest {
     }
 
     @Test
+    void a_conversion_that_waits_for_an_absent_disk_holds_up_no_verification() {
+        volume.verifies = false;
+        volume.settle();
+        var all = fragments();
+        foundBad(all.subList(0, 2), USED, false);
+        volume.setOut(all.get(2).device(), true);
+        all.forEach(copy -> volume.maps.change(volume.draft,
+                ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(volume.map.device(copy.device()), true))));
+        volume.plan();
+        assertThat(volume.runJob()).isFalse();
+        assertThat(volume.map.devices()).filteredOn(device -> !device.getOut()).allMatch(device -> device.getVerifyVersion() != 0);
+    }
+
+    @Test
     void a_bad_sector_is_written_whole_with_its_free_blocks() {
         volume.settle();
         foundBad(fragments().subList(0, 1), new Extent(4, 8), true);
