@@ -31,6 +31,8 @@ import java.util.SplittableRandom;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /// Reads of data that has three copies on three devices.
 class CheckedReadTest {
@@ -136,11 +138,12 @@ class CheckedReadTest {
         assertThatThrownBy(() -> read(true)).isInstanceOf(UnreachableException.class).hasMessageContaining("device 2");
     }
 
-    @Test
-    void a_bad_block_waits_for_the_good_copy_of_a_node_that_restarts() throws DeviceException {
-        flip(0, 103);
-        flip(1, 103);
-        putOut(2);
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1, 2})
+    void a_bad_block_waits_for_the_good_copy_of_a_node_that_restarts_and_is_reported(int good) throws DeviceException {
+        var rotten = IntStream.range(0, 3).filter(nr -> nr != good).boxed().toList();
+        rotten.forEach(nr -> flip(nr, 103));
+        putOut(good);
         var restarting = new Waiting() {
             @Override
             public long nowNanos() {
@@ -154,7 +157,7 @@ class CheckedReadTest {
 
             @Override
             public void park(long nanos) {
-                chunks.follow(ChunkMapDelta.newBuilder().setVersion(3).addDevices(device(2).setSinceVersion(3)).build());
+                chunks.follow(ChunkMapDelta.newBuilder().setVersion(3).addDevices(device(good).setSinceVersion(3)).build());
             }
 
             @Override
@@ -164,6 +167,7 @@ class CheckedReadTest {
                 restarting).device(Role.DATA);
         assertThat(read(false).accepted()).isTrue();
         assertThat(found.mismatch(written)).isNegative();
+        assertThat(chunks.takeDamage()).containsExactlyInAnyOrderElementsOf(rotten.stream().map(nr -> bad(nr, 103, 1)).toList());
     }
 
     @Test

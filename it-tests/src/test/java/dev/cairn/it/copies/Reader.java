@@ -45,12 +45,18 @@ final class Reader implements SimulatedScrubber.Reading {
                 return check.test(found);
             }));
             if (committed && findings.accepted()) {
-                transfers.forEach(transfer -> noteDamage(transfer, block, judged));
+                // A read that was routed again cannot confirm the damage on a disk that has been out meanwhile.
+                transfers.stream().filter(this::hasStayedIn).forEach(transfer -> noteDamage(transfer, block, judged));
             }
             return findings;
         } finally {
             reads.remove(Thread.currentThread());
         }
+    }
+
+    private boolean hasStayedIn(Link.Transfer transfer) {
+        var device = history.oracle.device(transfer.disk());
+        return device != null && device.getSinceVersion() <= transfer.call.mapVersion();
     }
 
     private boolean isCommitted(Block block) {

@@ -22,6 +22,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 
 /// The reads of a [ChunkedDevice]. A read goes to one replica or to k fragments, if possible on this node. When a copy fails or is
@@ -158,6 +159,7 @@ final class ChunkReader {
     /// Reads the part of the caller's memory from `start` up to `end`. No transfer crosses a multiple of `unitBytes`.
     private Findings readChecked(CheckedRead read, long start, long end, long unitBytes) throws DeviceException {
         var all = Findings.GOOD;
+        var metDamage = new AtomicBoolean();
         for (long done = start; done < end; ) {
             var rest = read.into().asSlice(done, Math.min(unitBytes - (read.byteOffset() + done) % unitBytes, end - done));
             var route = route(read.byteOffset() + done, rest.byteSize());
@@ -165,11 +167,12 @@ final class ChunkReader {
                 throw ChunkedDevice.noCopy(route);
             }
             var piece = route == null || route.targets().isEmpty() ? null : ChunkedDevice.piece(route, read.byteOffset() + done, rest);
-            var found = piece == null ? null : readPiece(read, route, done, piece);
+            var found = piece == null ? null : readPiece(read, route, done, piece, metDamage);
             if (found == null) {
                 pause(route);
             } else {
                 all = all.and(found);
+                metDamage.set(false);
                 done += piece.byteSize();
             }
         }
@@ -179,21 +182,28 @@ final class ChunkReader {
     /// Once one copy is bad, all are read: repair does not verify, so it must not take another bad one as its source.
     ///
     /// @param start where the piece is in the caller's memory
+    /// @param metDamage outlives an attempt, or the next one could take a good copy and leave the bad one unreported
     /// @return null when the read has to be routed again
-    private Findings readPiece(CheckedRead read, Route route, long start, MemorySegment piece) throws DeviceException {
+    private Findings readPiece(CheckedRead read, Route route, long start, MemorySegment piece, AtomicBoolean metDamage)
+            throws DeviceException {
+        boolean compares = read.everyCopy() || metDamage.get();
         int firstIndex = (int) (start / space.blockBytes());
-        if (read.view() != null && !read.everyCopy() && gainsFromReadAhead(route)
+        if (read.view() != null && !compares && gainsFromReadAhead(route)
                 && io.sequentialReads.read(read.view(), read.byteOffset() + start, piece, bytes -> readAhead(route, bytes))
                 && read.check().accepts(firstIndex, piece)) {
             return Findings.GOOD;
         }
         try (var reads = reads(route, read.byteOffset() + start, piece, read.everyCopy())) {
-            if ((!read.everyCopy() || route.targets().size() == 1) && reads.awaitEnough() && reads.failure() == null) {
+            if ((!compares || route.targets().size() == 1) && reads.awaitEnough() && reads.failure() == null) {
                 reads.decode();
                 if (read.check().accepts(firstIndex, piece)) {
                     reads.onLateMediumError(copy -> foundUnreadable(copy, route.blocks()));
                     return findings(route, true, 0);
                 }
+                metDamage.set(true);
+            }
+            if (!reads.unreadable().isEmpty()) {
+                metDamage.set(true);
             }
             if (!reads.isStale()) {
                 reads.awaitAll();
