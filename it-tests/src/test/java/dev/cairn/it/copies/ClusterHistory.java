@@ -316,8 +316,9 @@ class ClusterHistory extends World {
         var partner = holders.getLast();
         say(() -> "%s rots, and %s is removed".formatted(rotten, partner));
         drillsLeft = 0;
-        IntStream.range(0, rotten.cached.length).filter(cell -> rotten.cached[cell] != 0 && archived.contains(rotten.cached[cell]))
-                .forEach(rotten::rot);
+        // A cell of the journal may look like a stamp, and no scrub heals it.
+        IntStream.range(0, (int) (device(rotten).getEndByte() / Block.CELL_BYTES))
+                .filter(cell -> rotten.cached[cell] != 0 && archived.contains(rotten.cached[cell])).forEach(rotten::rot);
         toGarble.add(chosen);
         commands.manage(machines.getFirst(), ManageCopies.newBuilder().addRemove(device(partner).getNr()));
         if (oneIn(2)) {

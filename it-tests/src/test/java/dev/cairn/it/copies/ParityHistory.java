@@ -23,6 +23,7 @@ import java.lang.foreign.MemorySegment;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 
@@ -245,10 +246,11 @@ final class ParityHistory extends ClusterHistory {
         commands.addDevice(machine, spare, false);
         await("the disks do not change places", () -> device(dead).getOut() && device(spare) != null);
         commands.manage(machine, ManageCopies.newBuilder().addRemove(device(dead).getNr()));
-        // A verification that has healed rot is repeated, and the dead disk leaves only then. So there are two stages to wait for.
-        within(120 * SECOND, () -> device(dead) == null);
-        await("the rebuild does not end",
-                () -> device(dead) == null && isRepaired(original) && map.devices().stream().noneMatch(VolumeDevice::getVerifyAll));
+        // A verification that has healed rot is repeated, and beside programs a pass over 8+3 takes minutes.
+        BooleanSupplier ended =
+                () -> device(dead) == null && isRepaired(original) && map.devices().stream().noneMatch(VolumeDevice::getVerifyAll);
+        within(600 * SECOND, ended);
+        await("the rebuild does not end", ended);
         blocks.stream().filter(committed::contains).forEach(fragments::requireHealed);
         count("rebuilds");
     }

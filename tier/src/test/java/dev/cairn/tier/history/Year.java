@@ -46,6 +46,7 @@ final class Year {
 
     private static final Tier TIER = new Tier("cold", 255);
     private static final long DAY = Duration.ofDays(1).toSeconds();
+    private static final Duration SET_BACK = Duration.ofHours(2);
     private static final int WRITES_PER_CHANGE_MAX = 2;
     private static final int REQUESTS_PER_CHANGE_MAX = 10;
 
@@ -73,6 +74,8 @@ final class Year {
     private ObjectStore reached = store;
     private Fault fault = Fault.NONE;
     private long faultEndedSeconds;
+    /// The times from which the clocks were set back.
+    private final List<Long> setBackAtSeconds = new ArrayList<>();
     private int soundRuns;
     private long ranSeconds;
     private long tendedSeconds;
@@ -173,8 +176,9 @@ final class Year {
     }
 
     private void setClocksBack() {
-        millis -= Duration.ofHours(2).toMillis();
-        faultEndedSeconds = seconds() + Duration.ofHours(2).toSeconds();
+        setBackAtSeconds.add(seconds());
+        faultEndedSeconds = seconds();
+        millis -= SET_BACK.toMillis();
         soundRuns = 0;
     }
 
@@ -299,6 +303,8 @@ final class Year {
             if (!versions.isEmpty() && node.busyFiles().stream().noneMatch(row -> row.getIno() == ino)) {
                 long due = Math.min(volume.file(ino).changedSeconds() + policy.copy().after().toSeconds(),
                         versions.firstEntry().getValue() + policy.copy().maxDelay().toSeconds());
+                // The lag counts from the first change that waits, whose time may be from before the clocks were set back.
+                due += SET_BACK.toSeconds() * setBackAtSeconds.stream().filter(at -> at >= volume.file(ino).changedSeconds()).count();
                 assertThat(seconds() - due <= standing.getLagLimitSeconds() + 1 || found.contains(TierFinding.BEHIND))
                         .as("health knows that %s (inode %d) has been due for %d s, with %s: %s", volume.path(ino), ino, seconds() - due,
                                 fault, standing).isTrue();
