@@ -353,8 +353,8 @@ public sealed class CopiesView permits PairView {
         if (report.getCompactionBytesLeft() > 0) {
             return new Condition(Name.TOO_FEW_COPIES, what + "; compaction is making room for more");
         }
-        var makeRoom = "add a device with 'cairn device add PATH DIR'%s, or delete files"
-                .formatted(machinesWithDisks() < 2 ? "" : " on another machine than the copies have");
+        var makeRoom = "add a device with 'cairn device add PATH DIR'%s, or delete snapshots and files"
+                .formatted(machinesWithDisks() < 2 || code().hasParity() ? "" : " on another machine than the copies have");
         if (report.getRebuildShortfallBytes() == 0) {
             return new Condition(Name.TOO_FEW_COPIES, what + ", and no room for more", makeRoom);
         }

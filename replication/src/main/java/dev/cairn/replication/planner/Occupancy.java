@@ -139,6 +139,11 @@ public final class Occupancy {
         return occupiedBytes <= bytes || !new Gaps(map, pools, spread, occupied, gapsMax).atLeast(occupiedBytes - bytes).isEmpty();
     }
 
+    /// Whether compaction or a few long gaps can bring the occupied chunks down to this size.
+    public boolean canShrinkTo(long bytes) {
+        return fitsInto(bytes, Gaps.FEW) || compactedBytes() <= bytes;
+    }
+
     /// The chunks to empty now. Nothing moves for a goal that cannot be reached.
     ///
     /// @param starved the planner waits for room, so any free chunk helps

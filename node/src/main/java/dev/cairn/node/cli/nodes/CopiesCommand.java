@@ -52,7 +52,7 @@ final class CopiesCommand extends Cairn.Subcommand {
             description = "Keep room to rebuild so many dead disks. The size in df shrinks by that. Default: 0.")
     Integer reservedDisks;
 
-    @Option(names = "--force", description = "Ask for more copies even if they do not fit. That leaves no free space.")
+    @Option(names = "--force", description = "Ask for more copies or a reserve even if they do not fit. Such copies leave no free space.")
     boolean force;
 
     @Mixin

@@ -47,8 +47,10 @@ final class CopiesText {
         return Optional.ofNullable(switch (copies.getRebuildForecast()) {
             case "fits" -> "the rebuild of any one disk would fit";
             case "after_compaction" -> "the rebuild of any one disk would fit after compaction, which runs by itself";
-            case "tight" -> "the rebuild of a disk might not fit: delete %s to be sure, or keep a new disk at hand".formatted(excess);
-            case "lacks_room" -> "too little to rebuild every disk: delete %s, or keep a new disk at hand".formatted(excess);
+            case "tight" -> "the rebuild of a disk might not fit: keep a new disk at hand, or delete any snapshots and then up to %s"
+                    .formatted(excess);
+            case "lacks_room" -> "too little to rebuild every disk: keep a new disk at hand, or delete %s and any snapshots"
+                    .formatted(excess);
             case "scattered" -> ("too little to rebuild every disk, by %s: the free space lies between blocks that cannot move; "
                     + "delete the snapshots, mount read-write, or keep a new disk at hand").formatted(excess);
             case "needs_device" -> "too few disks to rebuild every one: keep a new disk at hand";

@@ -121,7 +121,7 @@ public final class OperatorDesk {
         requireDisksForParity(order, map, Spread.code(policy), spread);
         var limitBytes = RebuildRoom.dataLimitBytes(devices.values(), policy, state.pools());
         if (policy.getReservedDisks() > map.policy().getReservedDisks()) {
-            requireRoomForReserve(limitBytes);
+            requireRoomForReserve(limitBytes, spread, order.getForce());
         }
         long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy()
                 ? shortfallBytes(draft, order, map, devices, policy, spread) : 0;
@@ -145,7 +145,7 @@ public final class OperatorDesk {
                 .setGivenUpBytes(givenUpBytes).setOutlook(outlook(policy, spread, limitBytes)).build();
     }
 
-    private void requireRoomForReserve(OptionalLong limitBytes) throws Refusal {
+    private void requireRoomForReserve(OptionalLong limitBytes, Spread spread, boolean force) throws Refusal {
         if (limitBytes.isEmpty()) {
             throw new Refusal("without so many disks the others could not hold all copies apart; "
                     + "reserve fewer, or add disks with 'cairn device add PATH DIR'");
@@ -154,6 +154,10 @@ public final class OperatorDesk {
         if (excessBytes >= 0) {
             throw new Refusal("the data is %d MiB too large for this reserve; add a device or delete files first"
                     .formatted(Math.ceilDiv(excessBytes + 1, 1 << 20)));
+        }
+        if (!force && state.pools().dataSnapshots().count() > 0 && !protection.canShrinkTo(spread, limitBytes.getAsLong())) {
+            throw new Refusal("the free space lies between blocks of snapshots, so the volume cannot shrink by this reserve; "
+                    + "delete the snapshots first, or set it for later with --force");
         }
     }
 

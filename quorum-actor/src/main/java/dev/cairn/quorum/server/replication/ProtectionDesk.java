@@ -61,6 +61,10 @@ final class ProtectionDesk {
                 compacts ? placement.compaction.survey(spread).compactedBytes() : Long.MAX_VALUE);
     }
 
+    boolean canShrinkTo(Spread spread, long dataBytes) {
+        return placement.compaction.survey(spread).canShrinkTo(dataBytes);
+    }
+
     void tick() {
         var map = state.chunks();
         ticksSinceCount++;

@@ -243,6 +243,19 @@ class CompactionTest {
         assertThat(order(CopyPolicy.newBuilder().setReservedDisks(2)).getRefused().getWhy()).contains("reserve fewer");
     }
 
+    @Test
+    void a_reserve_for_which_snapshots_leave_no_room_is_refused() {
+        make("2", 1, 3);
+        perforate(2, 0.5, 1);
+        pools.createSnapshot();
+        settle();
+        assertThat(order(CopyPolicy.newBuilder().setReservedDisks(1)).getRefused().getWhy()).contains("delete the snapshots");
+        pools.deleteSnapshot(0);
+        var accepted = order(CopyPolicy.newBuilder().setReservedDisks(1)).getCopiesReport().getOutlook();
+        settle();
+        assertThat(volume.totalBytes(Role.DATA)).isLessThanOrEqualTo(accepted.getDataBytes());
+    }
+
     @ParameterizedTest
     @CsvSource({"2, 2, 256, true", "2, 2, 2, false", "4+2, 6, 256, true", "4+2, 6, 8, false"})
     void metadata_grows_into_the_space_of_deleted_files(String form, int disks, int fileBlocks, boolean snapshot) {
