@@ -65,8 +65,10 @@ public final class DropRule {
         }
         // A degraded chunk keeps its absent copies. A present one goes if that costs nothing, whether or not the absent ones return.
         var kept = without(all, copy -> candidates.contains(copy) && !isLost(copy));
+        // An absent fragment of a new code may have gone before it was filled, and then stands in for none of the former code.
+        var returning = without(kept, copy -> chunk.hasOtherCodeThan(k) && isLost(copy) && map.missesAny(copy, chunk.blocks()));
         boolean costsNothing = former.protectsAsWell(successors, without(all, this::isLost), requiredDisks)
-                && former.protectsAsWell(kept, all, requiredDisks);
+                && former.protectsAsWell(returning, all, requiredDisks);
         return without(candidates, (costsNothing ? kept : all)::contains);
     }
 

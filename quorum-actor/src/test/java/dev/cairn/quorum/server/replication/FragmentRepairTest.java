@@ -14,6 +14,7 @@ import dev.cairn.proto.ManageCopies;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.Losses;
 import dev.cairn.replication.planner.Placement;
 import java.util.List;
 import java.util.stream.IntStream;
@@ -82,6 +83,24 @@ class FragmentRepairTest {
         volume.plan();
         assertThat(volume.runJob()).isFalse();
         assertThat(volume.map.devices()).filteredOn(device -> !device.getOut()).allMatch(device -> device.getVerifyVersion() != 0);
+    }
+
+    @Test
+    void a_former_code_stays_while_unfilled_fragments_of_the_new_one_are_lost() {
+        volume.settle();
+        volume.order(ManageCopies.newBuilder().setPolicy(new Code(2, 3).applyTo(CopyPolicy.newBuilder())));
+        var former = fragments();
+        volume.verifies = false;
+        volume.settle();
+        var absent = fragments().subList(0, 2);
+        foundBad(absent, USED, false);
+        absent.forEach(copy -> volume.setOut(copy.device(), true));
+        PlacementTest.waitForRebuild(volume);
+        volume.verifies = true;
+        volume.settle();
+        var chunk = volume.map.chunkAt(Role.DATA, USED.start());
+        var holders = chunk.copies().stream().filter(copy -> !volume.map.missesAny(copy, USED)).toList();
+        assertThat(Losses.fatal(holders, Copy::device)).as("of %s", chunk).isGreaterThanOrEqualTo(Losses.fatal(former, Copy::device));
     }
 
     @Test
