@@ -139,10 +139,14 @@ class ClusterHistory extends World {
     }
 
     void await(String what, BooleanSupplier condition) {
-        if (!within(SETTLES_WITHIN_NANOS, condition)) {
+        if (!within(settlesWithinNanos(), condition)) {
             throw new Violation(Kind.STUCK, what + ". The mounts wait for "
                     + machines.stream().filter(Machine::isUp).map(machine -> machine.mount.status().waits()).toList());
         }
+    }
+
+    long settlesWithinNanos() {
+        return SETTLES_WITHIN_NANOS;
     }
 
     boolean hasAllDisksIn(Quorum quorum) {

@@ -23,7 +23,6 @@ import java.lang.foreign.MemorySegment;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 
@@ -63,6 +62,12 @@ final class ParityHistory extends ClusterHistory {
     @Override
     boolean playsParity() {
         return true;
+    }
+
+    /// Beside programs, a verification of 8+3 takes minutes, and one that has healed rot is repeated.
+    @Override
+    long settlesWithinNanos() {
+        return 720 * SECOND;
     }
 
     @Override
@@ -246,11 +251,8 @@ final class ParityHistory extends ClusterHistory {
         commands.addDevice(machine, spare, false);
         await("the disks do not change places", () -> device(dead).getOut() && device(spare) != null);
         commands.manage(machine, ManageCopies.newBuilder().addRemove(device(dead).getNr()));
-        // A verification that has healed rot is repeated, and beside programs a pass over 8+3 takes minutes.
-        BooleanSupplier ended =
-                () -> device(dead) == null && isRepaired(original) && map.devices().stream().noneMatch(VolumeDevice::getVerifyAll);
-        within(600 * SECOND, ended);
-        await("the rebuild does not end", ended);
+        await("the rebuild does not end",
+                () -> device(dead) == null && isRepaired(original) && map.devices().stream().noneMatch(VolumeDevice::getVerifyAll));
         blocks.stream().filter(committed::contains).forEach(fragments::requireHealed);
         count("rebuilds");
     }
