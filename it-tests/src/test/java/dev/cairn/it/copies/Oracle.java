@@ -181,7 +181,8 @@ final class Oracle {
         }
     }
 
-    /// A forced removal lets fragments count that miss a block. They may hold anything, so they are taken as damaged.
+    /// A forced removal lets fragments count that miss a block. They may hold anything, so they are taken as damaged. So are the
+    /// replicas of an old image that has never had the block.
     private void forfeit(ChunkMapDelta delta) {
         for (var cleared : map.devices().stream().anyMatch(VolumeDevice::getAbandoned) ? delta.getClearedList() : List.<CopyBlocks>of()) {
             var copy = Copy.of(cleared.getCopy());
@@ -189,6 +190,12 @@ final class Oracle {
             files.stream().flatMap(List::stream)
                     .filter(block -> copy.isFragment() && orphans.contains(block.extent()) && !fragments.counted(block).contains(copy))
                     .forEach(block -> IntStream.range(cell(copy, block.nr()), cell(copy, block.nr() + 1)).forEach(disk(copy)::rot));
+            if (!copy.isFragment() && map.device(copy.device()).getOutdated() != VolumeDevice.Outdated.CURRENT) {
+                blocks().stream().filter(block -> block.space() == copy.space() && orphans.contains(block.extent()))
+                        .forEach(block -> IntStream.range(0, block.stamps().length)
+                                .filter(i -> isStale(cells(copy, block)[i], block.stamps()[i]))
+                                .forEach(i -> disk(copy).rot(cell(copy, block.nr()) + i)));
+            }
         }
     }
 
