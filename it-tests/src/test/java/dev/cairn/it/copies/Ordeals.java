@@ -6,6 +6,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Spread;
 import java.util.List;
 import java.util.Set;
@@ -52,13 +53,21 @@ final class Ordeals {
         }
     }
 
-    /// A conversion may wait only for the disks that its code needs, or on a full volume.
+    /// A conversion may wait only for the disks that its code needs, or on a full volume. A second machine with one small disk
+    /// makes a volume too full for replicas.
     private void requireConverted() {
         var wanted = Spread.code(oracle.map.policy());
         if (!history.fills && oracle.map.devices().stream().filter(device -> !device.getRemoving()).count() >= wanted.width()) {
             history.await("the conversion to %s does not end".formatted(wanted),
-                    () -> isAtRest() && oracle.map.chunks(Role.DATA).stream().noneMatch(chunk -> chunk.hasOtherCodeThan(wanted.k())));
+                    () -> isAtRest() && (lacksRoom()
+                            || oracle.map.chunks(Role.DATA).stream().noneMatch(chunk -> chunk.hasOtherCodeThan(wanted.k()))));
         }
+    }
+
+    private boolean lacksRoom() {
+        var state = history.server.state;
+        var map = state.chunks();
+        return Placement.shortfallBytes(map, state.pools(), new Spread(map.devices(), map.policy(), 0), Long.MAX_VALUE) > 0;
     }
 
     private boolean isAtRest() {
