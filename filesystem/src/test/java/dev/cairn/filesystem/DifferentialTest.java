@@ -353,7 +353,10 @@ class DifferentialTest {
             volume.fallocate(node.ino, mode, offset, length);
         } catch (Errno.Failure failure) {
             assertEquals(Errno.ENOSPC, failure.errno());
-            assertEquals(0, volume.free());
+            // Zeros at both ends of a range are one write, which needs a new block for each end.
+            boolean twoEnds = (mode & ~Flags.FALLOC_KEEP_SIZE) != 0 && offset % 4096 != 0 && (offset + length) % 4096 != 0
+                    && offset + length < node.contents.length;
+            assertEquals(true, volume.free() < (twoEnds ? 2 : 1), "free: " + volume.free());
             // Not atomic: what was done of it is found out by looking.
             node.contents = volume.read(node.ino, 0, 1 << 20);
             return;
