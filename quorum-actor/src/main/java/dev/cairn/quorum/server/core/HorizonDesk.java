@@ -23,10 +23,14 @@ import java.util.TreeSet;
 final class HorizonDesk {
     private record Question(long rid, long requestNr, long through) {}
 
+    private record Exchange(long requestNr, SeqsExchanged answer) {}
+
     private final ServerState state;
     private final ManifestNews manifest;
     /// By rid, the seqs that the mount may still write with.
     private final Map<Long, TreeSet<Long>> seqs = new HashMap<>();
+    /// By rid, the mount's last exchange with this server.
+    private final Map<Long, Exchange> exchanges = new HashMap<>();
     private final List<Question> questions = new ArrayList<>();
 
     HorizonDesk(ServerState state, ManifestNews manifest) {
@@ -45,15 +49,22 @@ final class HorizonDesk {
         if (left != null) left.headSet(seq, true).clear();
     }
 
+    /// A repeat gets the same seqs, because the mount writes with those of whichever answer arrives first. A repeat of an earlier
+    /// exchange needs no answer: a mount has one exchange at a time.
     void exchange(DecisionDraft draft, ServerRequest request) {
-        // Asked twice, the first answer is lost: its seqs are never used.
-        long first = draft.seq(), second = draft.seq();
-        seqs.put(request.getRid(), new TreeSet<>(List.of(first, second)));
-        draft.reply(request, ServerReply.newBuilder().setSeqsExchanged(SeqsExchanged.newBuilder().setFirstSeq(first).setSecondSeq(second)));
+        long rid = request.getRid();
+        var last = exchanges.get(rid);
+        if (last == null || last.requestNr < request.getRequestNr()) {
+            last = new Exchange(request.getRequestNr(), SeqsExchanged.newBuilder().setFirstSeq(draft.seq()).setSecondSeq(draft.seq()).build());
+            exchanges.put(rid, last);
+            seqs.put(rid, new TreeSet<>(List.of(last.answer.getFirstSeq(), last.answer.getSecondSeq())));
+        }
+        if (last.requestNr == request.getRequestNr()) draft.reply(request, ServerReply.newBuilder().setSeqsExchanged(last.answer));
     }
 
     void drop(long rid) {
         seqs.remove(rid);
+        exchanges.remove(rid);
         questions.removeIf(question -> question.rid == rid);
     }
 
