@@ -26,7 +26,9 @@ record Dashboard(Prometheus prometheus, String name, String volume) {
                 var labels = series.getObject("metric").unwrapped();
                 var legend = LABEL.matcher(target.getString("legendFormat"))
                         .replaceAll(label -> labels.getOrDefault(label.group(1), "").toString());
-                assertThat(shown.put(legend, Double.valueOf(series.getStringList("value").get(1)))).as("a second %s", legend).isNull();
+                var value = series.getStringList("value").get(1);
+                assertThat(value).as("%s in '%s'", legend, title).doesNotContain("Inf");
+                assertThat(shown.put(legend, Double.valueOf(value))).as("a second %s", legend).isNull();
             }
         });
         return shown;
