@@ -282,10 +282,13 @@ public final class HistorySweep {
             long counted = new ExpiryClock(context).countedSeconds();
             expireBy(counted);
             count();
-            if (policy.locks()) {
-                lock(objects);
-            }
+            boolean isReadable = trouble == null;
+            boolean isCatalogueLocked = policy.locks() && lock(objects);
             if (trouble != null) {
+                // Each retry reads the whole catalogue, and refused uploads add to it.
+                if (isReadable && isCatalogueLocked) {
+                    catalogue.compactIfMany(Catalogue.SCRATCH);
+                }
                 throw trouble;
             }
             if (needsSeal(last, policy, now)) {
@@ -329,7 +332,9 @@ public final class HistorySweep {
         }
 
         /// Between two renewals it locks the recent lines again, because their agent may have been killed or refused.
-        private void lock(MVMap<String, Boolean> catalogueObjects) throws IOException {
+        ///
+        /// @return whether the catalogue has got its locks
+        private boolean lock(MVMap<String, Boolean> catalogueObjects) throws IOException {
             requireObjectLock(store);
             long sinceMillis = needsSeal(last, policy, now) ? 0 : last.getStartedSec() * 1000 - CatalogueTree.CLOCK_SKEW_MILLIS;
             MVMap<String, Long> dates = tree.scratchMap("lock-dates");
@@ -353,7 +358,7 @@ public final class HistorySweep {
                     dates.put(object.key(), pass.getLockedUntilSec());
                 }
             });
-            retain(dates);
+            return retain(dates);
         }
 
         /// A restore goes by the times of the catalogue's objects, and some servers change an object's time with its lock. So new
@@ -366,7 +371,9 @@ public final class HistorySweep {
             }
         }
 
-        private void retain(MVMap<String, Long> dates) throws IOException {
+        /// Returns false if the store has refused a lock.
+        private boolean retain(MVMap<String, Long> dates) throws IOException {
+            boolean isAccepted = true;
             for (var keys : inGroups(dates)) {
                 for (var group : keys.stream().collect(Collectors.groupingBy(dates::get)).entrySet()) {
                     try {
@@ -376,9 +383,11 @@ public final class HistorySweep {
                             throw e;
                         }
                         trouble = e;
+                        isAccepted = false;
                     }
                 }
             }
+            return isAccepted;
         }
 
         /// By object, when the last volume that may have had it was forgotten.

@@ -20,6 +20,7 @@ import dev.cairn.tier.store.ObjectKeys;
 import dev.cairn.tier.store.ObjectStore;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
+import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.time.Instant;
@@ -51,7 +52,11 @@ class HistorySweepTest {
                         copy(9);
                     }
                     reads += method.getName().equals("read") ? 1 : 0;
-                    return method.invoke(store, args);
+                    try {
+                        return method.invoke(store, args);
+                    } catch (InvocationTargetException e) {
+                        throw e.getCause();
+                    }
                 });
         context = TierContext.of(volume, TIER, watched, () -> now, new SplittableRandom(1)).withHistory(() -> policy);
     }
@@ -88,6 +93,20 @@ class HistorySweepTest {
         assertThatThrownBy(this::sweep).hasMessageContaining("cairn tier verify");
         assertThat(store.deleted).isEmpty();
         assertThat(store.lockedUntil.get("packs/2000.2")).isBetween(now.plus(Duration.ofDays(37)), now.plus(Duration.ofDays(45)));
+    }
+
+    @Test
+    void refused_locks_of_contents_do_not_let_the_catalogue_grow() throws IOException {
+        policy = new HistoryPolicy(policy.keep(), HistoryPolicy.Lock.COMPLIANCE);
+        copy(1);
+        copy(2);
+        for (int probe = 0; probe < 200; probe++) {
+            context.catalogue().write(List.of());
+        }
+        store.refused = ObjectKeys.PACKS;
+        assertThatThrownBy(this::sweep).hasMessageContaining("packs/2000.");
+        assertThat(context.catalogue().sizes().getCount()).isEqualTo(1);
+        context.catalogue().list(object -> assertThat(store.lockedUntil.get(object.key())).isAfter(now.plus(policy.keep())));
     }
 
     @Test

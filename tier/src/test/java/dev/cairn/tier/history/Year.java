@@ -156,7 +156,7 @@ final class Year {
         }
         assertThat(restorable).containsAll(Programs.LASTING);
         assertThat((long) requests.get("put")).as("uploads").isLessThan(WRITES_PER_CHANGE_MAX * volume.changes);
-        assertThat(requests.values().stream().mapToLong(Long::valueOf).sum()).as("requests")
+        assertThat(requests.values().stream().mapToLong(Long::valueOf).sum()).as("requests %s", requests)
                 .isLessThan(REQUESTS_PER_CHANGE_MAX * volume.changes);
         assertThat(volume.file(volume.find("backup/daily.0/old")).hasOffline()).as("a file that is only linked is released")
                 .isEqualTo(policy.release().after() != null);
@@ -226,7 +226,10 @@ final class Year {
     /// Counts the requests. Programs go on during an upload.
     private ObjectStore watchedStore() {
         return (ObjectStore) Proxy.newProxyInstance(getClass().getClassLoader(), new Class<?>[] {ObjectStore.class}, (_, method, args) -> {
-            requests.merge(method.getName(), 1, Integer::sum);
+            // A store answers these two from its own fields.
+            if (!List.of("isEncrypted", "movesTimes").contains(method.getName())) {
+                requests.merge(method.getName(), 1, Integer::sum);
+            }
             var stored = method.getName().equals("put") ? (String) args[0] : "";
             try {
                 millis += stored.isEmpty() ? 0 : 1;
