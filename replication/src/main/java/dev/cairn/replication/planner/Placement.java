@@ -256,7 +256,8 @@ public final class Placement {
             }
         }
         shrinkToLimit();
-        if (!health.converts || pass.lacksRoom || !mayConvert()) {
+        // A copy that lacks room may get that of the former code, so the conversion does not wait for it.
+        if (!health.converts || !mayConvert()) {
             Rebalancing.forGrowth(draft).moveChunks(pieces, health::isRegular);
             draft.growData(Domain::projectedUnits);
         } else if (new Conversion(draft, pass, pieces, health::isRegular).advance(freeDataBytes())) {

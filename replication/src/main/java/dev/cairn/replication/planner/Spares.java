@@ -3,6 +3,7 @@ package dev.cairn.replication.planner;
 import dev.cairn.allocator.ReservePolicy;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.planner.Room.Domain;
 import java.util.ArrayDeque;
@@ -55,13 +56,13 @@ final class Spares {
         }
     }
 
-    /// Free blocks outside the spare pieces count towards the reserve, because no rebuild takes them.
+    /// Unused blocks outside the spare pieces count towards the reserve, also those in a mount's share, because no rebuild takes them.
     ///
     /// @return the bytes of the reserved pieces
     long reserveForWriters(long dataCapacityBytes) {
         var candidates = pieces.stream().filter(piece -> piece.spare && piece.chunk.space() == Role.DATA)
                 .sorted(Comparator.comparing(piece -> !isRegular.test(piece.chunk))).toList();
-        long gapBytes = pools.dataFree().blocks() * Role.DATA.blockBytes()
+        long gapBytes = (pools.policy().dataBlocks() - pools.usedDataBlocks(new Extent(0, pools.end(Role.DATA)))) * Role.DATA.blockBytes()
                 - candidates.stream().mapToLong(piece -> piece.chunk.bytes()).sum();
         long wantedBytes = dataCapacityBytes / 100 * WRITERS_RESERVE_PERCENT - gapBytes;
         long reservedBytes = 0;
