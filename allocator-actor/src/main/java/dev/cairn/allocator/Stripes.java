@@ -1,6 +1,7 @@
 package dev.cairn.allocator;
 
 import dev.cairn.block.Extent;
+import dev.cairn.block.Throughput;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.function.IntToLongFunction;
@@ -13,10 +14,6 @@ public final class Stripes {
     /// 4 MiB: longer than a seek on a hard disk, and short enough for the kernel to read several ahead.
     public static final int BLOCKS = 1024;
     private static final int CANDIDATES_MAX = 128;
-    /// A device's weight doubles with each such delay beyond the latency of the quickest device.
-    private static final double DOUBLING_NANOS = 15e6;
-    /// Even the busiest device gets some stripes, which show when it has recovered.
-    private static final double WEIGHT_MAX = 4;
 
     /// A range of data blocks that lies on one set of devices.
     public interface Region {
@@ -47,12 +44,11 @@ public final class Stripes {
         Region best = null;
         long start = 0;
         double leastLoad = Double.MAX_VALUE;
-        long leastNanos = lastStripe.keySet().stream().mapToLong(latencyNanos::applyAsLong).min().orElse(0);
         var place = free.firstFit(BLOCKS, 0);
         for (int i = 0; place != null && i < CANDIDATES_MAX; i++) {
             var chunk = chunks.apply(place.start());
-            if (chunk != null && load(chunk, leastNanos) < leastLoad) {
-                leastLoad = load(chunk, leastNanos);
+            if (chunk != null && load(chunk) < leastLoad) {
+                leastLoad = load(chunk);
                 best = chunk;
                 start = place.start();
             }
@@ -66,12 +62,9 @@ public final class Stripes {
         return start;
     }
 
-    private double load(Region chunk, long leastNanos) {
-        return chunk.deviceNumbers().filter(lastStripe::containsKey)
-                .mapToDouble(nr -> weight(latencyNanos.applyAsLong(nr) - leastNanos) / (double) (stripeCount - lastStripe.get(nr))).sum();
-    }
-
-    private static double weight(long excessNanos) {
-        return Math.min(WEIGHT_MAX, StrictMath.pow(2, (double) excessNanos / DOUBLING_NANOS));
+    /// A device counts once more for each target delay that its writes wait.
+    private double load(Region chunk) {
+        return chunk.deviceNumbers().filter(lastStripe::containsKey).mapToDouble(nr ->
+                (1 + (double) latencyNanos.applyAsLong(nr) / Throughput.TARGET_DELAY_NANOS) / (stripeCount - lastStripe.get(nr))).sum();
     }
 }

@@ -1,7 +1,6 @@
 package dev.cairn.block;
 
 import dev.cairn.block.DeviceQueue.Entry;
-import java.time.Duration;
 import java.util.Collection;
 import org.jspecify.annotations.NullMarked;
 
@@ -10,9 +9,7 @@ import org.jspecify.annotations.NullMarked;
 @NullMarked
 final class Elevator {
     /// After this wait the oldest read goes first. That happens only once in this time, so a long queue stays sorted.
-    private static final long DEADLINE_NANOS = Duration.ofMillis(250).toNanos();
-    /// A read so close behind the head is on the same track.
-    private static final long NEAR_BYTES = 1 << 20;
+    private static final long DEADLINE_NANOS = 2 * Throughput.TARGET_DELAY_NANOS;
 
     private long headByte;
     private long jumpedNanos;
@@ -37,9 +34,9 @@ final class Elevator {
         return next;
     }
 
-    /// Unsigned, so that the reads behind the head come last.
+    /// Unsigned, so that the reads behind the head's track come last.
     private long distance(Entry entry) {
-        return offset(entry) - headByte + NEAR_BYTES;
+        return offset(entry) - headByte + IoScheduler.TRACK_BYTES;
     }
 
     private static long offset(Entry entry) {

@@ -3,24 +3,29 @@ package dev.cairn.block;
 import java.time.Duration;
 import org.jspecify.annotations.NullMarked;
 
-/// Measures what a disk or a link moves while it has work, and so how much work makes a queue of a given time. No clock, no I/O.
+/// Measures what a disk, a link or a mount's buffer moves while it has work, and so how much work makes a queue of a given time.
+/// No clock, no I/O.
 ///
 /// A queue that is too short for the path makes the rate too low. But its work then ends within that time, so the queue may grow.
 @NullMarked
 public final class Throughput {
-    /// Older work fades. A stall counts for no longer, so the rate recovers as quickly.
-    private static final long MEMORY_NANOS = Duration.ofMillis(500).toNanos();
+    /// How long a stream's queue may be on any path. People take a tenth of a second as instant, and a commit passes three queues.
+    public static final long TARGET_DELAY_NANOS = Duration.ofMillis(100).toNanos();
+    /// Work that is older has stalled, and other work no longer waits for it.
+    public static final long STALL_NANOS = Duration.ofSeconds(1).toNanos();
+    /// The rate is a mean of several windows. A stall counts for no longer, so the rate recovers as quickly.
+    private static final long MEMORY_NANOS = 4 * TARGET_DELAY_NANOS;
 
-    private final long amountMin;
-    private final long amountMax;
-    private double amount;
+    private final long windowBytesMin;
+    private final long windowBytesMax;
+    private double bytes;
     private double busyNanos;
     private int active;
     private long sinceNanos;
 
-    public Throughput(long amountMin, long amountMax) {
-        this.amountMin = amountMin;
-        this.amountMax = amountMax;
+    public Throughput(long windowBytesMin, long windowBytesMax) {
+        this.windowBytesMin = windowBytesMin;
+        this.windowBytesMax = windowBytesMax;
     }
 
     public void began(long nowNanos) {
@@ -29,14 +34,14 @@ public final class Throughput {
         }
     }
 
-    public void ended(long moved, long nowNanos) {
+    public void ended(long movedBytes, long nowNanos) {
         active--;
         long tookNanos = Math.max(0, nowNanos - sinceNanos);
         sinceNanos += tookNanos;
-        amount += (double) moved;
+        bytes += (double) movedBytes;
         busyNanos += (double) tookNanos;
         if (busyNanos > MEMORY_NANOS) {
-            amount *= MEMORY_NANOS / busyNanos;
+            bytes *= MEMORY_NANOS / busyNanos;
             busyNanos = (double) MEMORY_NANOS;
         }
     }
@@ -47,7 +52,7 @@ public final class Throughput {
     }
 
     /// What the path moves in that time. The first measurements are not extrapolated.
-    public long within(long nanos) {
-        return Math.clamp((long) (amount * (double) nanos / Math.max(busyNanos, (double) nanos)), amountMin, amountMax);
+    public long windowBytes(long nanos) {
+        return Math.clamp((long) (bytes * (double) nanos / Math.max(busyNanos, (double) nanos)), windowBytesMin, windowBytesMax);
     }
 }

@@ -46,7 +46,7 @@ class DeviceGateTest {
                 writeBacks.incrementAndGet();
             }
         }).open(new DeviceUser(1, 1));
-        opened.write(0, Arena.ofAuto().allocate(IoScheduler.WINDOW_BYTES_MIN, 4096));
+        opened.write(0, Arena.ofAuto().allocate(IoScheduler.TRACK_BYTES, 4096));
         await().until(() -> writeBacks.get() == 1);
     }
 

@@ -76,7 +76,7 @@ class DeviceQueueTest {
 
     @Test
     void write_back_is_due_after_a_mebibyte_that_no_flush_has_covered_and_one_runs_at_a_time() {
-        var half = new DeviceOperation.Write(0, MemorySegment.ofArray(new byte[(int) IoScheduler.WINDOW_BYTES_MIN / 2]));
+        var half = new DeviceOperation.Write(0, MemorySegment.ofArray(new byte[(int) IoScheduler.TRACK_BYTES / 2]));
         queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
         new Call(1, half, 0).submit().end();
         new Call(1, new DeviceOperation.Flush(), 0).submit().end();

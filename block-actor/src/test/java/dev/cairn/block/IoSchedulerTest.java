@@ -39,8 +39,12 @@ class IoSchedulerTest {
     private long overtakingNanos;
     private SplittableRandom random;
     private MemorySegment piece;
-    private long nanosPerByte;
+    private double nanosPerByte;
+    private long seekNanos = 8 * MILLISECOND;
+    /// Of a link, or of a device that works on several calls at once.
+    private long roundTripNanos;
     private long flushNanos = 2 * MILLISECOND;
+    private long flushCount;
     private long eventCount;
     private long nowNanos;
     private long busyUntilNanos;
@@ -74,14 +78,14 @@ class IoSchedulerTest {
         }
 
         double shareOfDevice() {
-            return (double) (bytes * nanosPerByte) / (double) MEASURED_NANOS;
+            return (double) bytes * nanosPerByte / (double) MEASURED_NANOS;
         }
     }
 
     @BeforeEach
     void chooseDevice(RepetitionInfo run) {
         random = new SplittableRandom(run.getCurrentRepetition());
-        nanosPerByte = random.nextLong(4, 30);
+        nanosPerByte = (double) random.nextLong(4, 30);
         piece = MEMORY.asSlice(0, MEMORY.byteSize() >> random.nextInt(3));
     }
 
@@ -89,8 +93,12 @@ class IoSchedulerTest {
         events.add(new Event(nanos, eventCount++, action));
     }
 
+    private long transferNanos(long bytes) {
+        return (long) ((double) bytes * nanosPerByte);
+    }
+
     private long endNanos(DeviceOperation operation) {
-        long workNanos = operation.bytes() * nanosPerByte;
+        long workNanos = transferNanos(operation.bytes());
         if (!isLink && operation instanceof DeviceOperation.Write write) {
             dirtyBytes += write.bytes();
             dirtyTracks.add(write.byteOffset() >> 32);
@@ -100,10 +108,11 @@ class IoSchedulerTest {
         }
         if (operation instanceof DeviceOperation.Read read && read.byteOffset() >> 32 != headTrack) {
             headTrack = read.byteOffset() >> 32;
-            workNanos += 8 * MILLISECOND;
+            workNanos += seekNanos;
         }
         if (operation.flushes() || operation instanceof DeviceOperation.StartWriteBack) {
-            workNanos = dirtyBytes * nanosPerByte + dirtyTracks.size() * 4L * MILLISECOND + flushNanos;
+            workNanos = transferNanos(dirtyBytes) + dirtyTracks.size() * seekNanos / 2 + flushNanos;
+            flushCount++;
             dirtyBytes = 0;
             dirtyTracks.clear();
         }
@@ -113,7 +122,7 @@ class IoSchedulerTest {
             overtakingNanos += workNanos;
             return readsUntilNanos;
         }
-        return busyUntilNanos;
+        return busyUntilNanos + roundTripNanos;
     }
 
     /// A write-back ends later by the time of the reads that have overtaken it.
@@ -169,7 +178,11 @@ class IoSchedulerTest {
     }
 
     private void measure() {
-        run(MEASURED_NANOS / 2);
+        measure(MEASURED_NANOS / 2);
+    }
+
+    private void measure(long settlingNanos) {
+        run(settlingNanos);
         for (var program : programs) {
             program.bytes = 0;
             program.longestMillis = 0;
@@ -200,7 +213,7 @@ class IoSchedulerTest {
         var stream = writer(STREAM);
         var reads = smallReads();
         var fsyncs = fsyncs(1, 500);
-        for (long speed : List.of(4L, nanosPerByte)) {
+        for (double speed : List.of(4.0, nanosPerByte)) {
             nanosPerByte = speed;
             measure();
             assertThat(stream.shareOfDevice()).isGreaterThan(0.9);
@@ -215,7 +228,8 @@ class IoSchedulerTest {
             new Program(1, MILLISECOND, nr -> new DeviceOperation.Write(start + nr * piece.byteSize(), piece, false, STREAM));
         }
         measure();
-        assertThat(programs.stream().mapToDouble(Program::shareOfDevice).sum()).isGreaterThan(0.88);
+        assertThat(programs.stream().mapToDouble(Program::shareOfDevice).sum()).as("four seeks and a flush take 18 ms of 100")
+                .isGreaterThan(0.8);
     }
 
     @RepeatedTest(SEEDS)
@@ -248,7 +262,7 @@ class IoSchedulerTest {
         var fsyncs = fsyncs(4, 1);
         measure();
         assertThat(bulk).allSatisfy(program -> assertThat(program.shareOfDevice()).isGreaterThan(0.08));
-        assertThat(fsyncs.longestMillis).as("two rounds, each beside two windows of reads").isLessThan(6 * 130);
+        assertThat(fsyncs.longestMillis).as("two write-backs, each beside two windows of reads").isLessThan(6 * 100);
     }
 
     @RepeatedTest(SEEDS)
@@ -294,10 +308,54 @@ class IoSchedulerTest {
     }
 
     @RepeatedTest(SEEDS)
-    void a_link_stays_full_and_short() {
+    void a_stream_that_is_slower_than_its_disk_causes_few_flushes() {
+        nanosPerByte = 5;
+        var stream = new Program(1, 100 * MILLISECOND, nr -> new DeviceOperation.Write(nr * MEMORY.byteSize(), MEMORY, false, STREAM));
+        run(MEASURED_NANOS);
+        assertThat((flushCount << 30) / stream.bytes).as("flushes for each GiB; version 0.4 made about 100").isLessThan(150);
+    }
+
+    @RepeatedTest(SEEDS)
+    void a_shingled_disk_is_short_and_busy_again_soon_after_each_stall() {
+        nanosPerByte = 8;
+        flushNanos = 15 * MILLISECOND;
+        var stream = writer(STREAM);
+        var fsyncs = fsyncs(1, 500);
+        for (int stall = 0; stall < 5; stall++) {
+            busyUntilNanos += random.nextLong(1000, 8000) * MILLISECOND;
+            run(busyUntilNanos - nowNanos);
+            measure(1000 * MILLISECOND);
+            assertThat(stream.shareOfDevice()).isGreaterThan(0.75);
+            assertThat(fsyncs.longestMillis).isLessThan(300);
+        }
+    }
+
+    @RepeatedTest(SEEDS)
+    void solid_state_disks_from_sata_to_nvme_stay_busy_and_short(RepetitionInfo run) {
+        nanosPerByte = 1e3 / List.of(500, 1500, 3000, 7000).get((run.getCurrentRepetition() - 1) / 2);
+        seekNanos = 0;
+        roundTripNanos = MILLISECOND / 10;
+        var stream = deepStream(run.getCurrentRepetition() % 2 == 0);
+        var reads = smallReads();
+        var fsyncs = fsyncs(1, 500);
+        measure();
+        assertThat(stream.shareOfDevice()).isGreaterThan(0.9);
+        assertThat(reads.longestMillis).isLessThan(150);
+        assertThat(fsyncs.longestMillis).isLessThan(300);
+    }
+
+    private Program deepStream(boolean reads) {
+        return new Program(64, MILLISECOND, nr -> reads ? new DeviceOperation.Read(0, MEMORY, false, STREAM)
+                : new DeviceOperation.Write(nr * MEMORY.byteSize(), MEMORY, false, STREAM));
+    }
+
+    @RepeatedTest(SEEDS)
+    void links_from_100_mbit_to_25_gbit_stay_full_and_short(RepetitionInfo run) {
         isLink = true;
-        queue = new DeviceQueue("link", 4096, Long.MAX_VALUE, false);
-        var stream = random.nextBoolean() ? reader(STREAM) : writer(STREAM);
+        queue = new DeviceQueue("link", 4096, DeviceGate.REMOTE_BYTES_MAX, false);
+        nanosPerByte = 8e3 / List.of(100, 1000, 10_000, 25_000).get((run.getCurrentRepetition() - 1) / 2);
+        roundTripNanos = random.nextLong(MILLISECOND / 10, 2 * MILLISECOND);
+        var stream = deepStream(run.getCurrentRepetition() % 2 == 0);
         var reads = smallReads();
         measure();
         assertThat(stream.shareOfDevice()).isGreaterThan(0.95);

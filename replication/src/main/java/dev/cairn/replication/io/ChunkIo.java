@@ -291,7 +291,7 @@ public final class ChunkIo {
         var reply = device.ask(call);
         var _ = reply.whenComplete((_, _) -> {
             if (transfer.operation instanceof DeviceOperation.Write write && write.priority() == IoPriority.STREAM && !write.durable()) {
-                writeLatencies.record(transfer.device, nowNanos() - beganNanos);
+                writeLatencies.record(transfer.device.getNr(), nowNanos() - beganNanos);
             }
             transfer.memory.close();
             caller.wake();

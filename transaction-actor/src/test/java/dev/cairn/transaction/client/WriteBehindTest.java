@@ -10,6 +10,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.Extent;
 import dev.cairn.block.ForwardingDevice;
+import dev.cairn.block.Throughput;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import java.lang.foreign.Arena;
@@ -48,7 +49,7 @@ class WriteBehindTest {
     private final WriteBehind stalling = new WriteBehind(new Remote(disk), (write, _) -> {
         stalled.add(new Stalled(write, new CompletableFuture<>()));
         return stalled.getLast().result;
-    }, () -> nowNanos.addAndGet(WriteBehind.STALL_NANOS + 1));
+    }, () -> nowNanos.addAndGet(Throughput.STALL_NANOS + 1));
 
     private record Stalled(DeviceOperation.Write write, CompletableFuture<Void> result) {}
 
@@ -234,7 +235,7 @@ class WriteBehindTest {
 
     @Test
     void a_full_buffer_makes_the_writer_wait_for_the_device() throws Exception {
-        int buffered = WriteBehind.BUFFER_BYTES / BLOCK;
+        int buffered = WriteBuffer.BUFFER_BYTES / BLOCK;
         for (int block = 0; block <= buffered; block += 256) {
             stalling.writeBehind((long) block * BLOCK, blocks(256, 7));
         }
@@ -244,29 +245,14 @@ class WriteBehindTest {
 
     @Test
     void a_stream_gets_as_much_of_the_buffer_as_the_devices_take_in_a_short_time() throws Exception {
-        assertThat(mebibytesBufferedAt(Duration.ofMillis(25))).isEqualTo(2);
+        assertThat(mebibytesBufferedAt(Duration.ofMillis(20))).isEqualTo(2);
         assertThat(mebibytesBufferedAt(Duration.ofMillis(5))).isEqualTo(8);
     }
 
-    @Test
-    void a_quick_flush_leaves_the_buffer_more_of_a_commits_time() throws Exception {
-        assertThat(mebibytesBufferedAt(Duration.ofMillis(25), Duration.ofMillis(10))).isEqualTo(4);
-    }
-
     private int mebibytesBufferedAt(Duration perMebibyte) throws Exception {
-        return mebibytesBufferedAt(perMebibyte, Duration.ofMillis(250));
-    }
-
-    private int mebibytesBufferedAt(Duration perMebibyte, Duration perFlush) throws Exception {
-        var remote = new ForwardingDevice(new Remote(disk)) {
-            @Override
-            public void flush() {
-                nowNanos.addAndGet(perFlush.toNanos());
-            }
-        };
         var flows = new AtomicBoolean(true);
         var held = new CompletableFuture<Void>();
-        var buffer = new WriteBehind(remote, (_, _) -> {
+        var buffer = new WriteBehind(new Remote(disk), (_, _) -> {
             nowNanos.addAndGet(perMebibyte.toNanos());
             return flows.get() ? CompletableFuture.completedFuture(null) : held;
         }, nowNanos::get);
@@ -274,7 +260,6 @@ class WriteBehindTest {
         for (int nr = 0; nr < 20; nr++) {
             buffer.writeBehind(0, mebibyte);
         }
-        buffer.flush();
         flows.set(false);
         var taken = new AtomicInteger();
         var stream = new FutureTask<Void>(() -> {

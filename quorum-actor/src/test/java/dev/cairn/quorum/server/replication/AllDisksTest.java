@@ -51,11 +51,11 @@ class AllDisksTest {
     void aBusyMachineGetsFewerStripesUntilItHasRecovered() {
         var latencies = new WriteLatencies();
         var disks = volume(16_000 * GIB, "a bb cc").map.devices().stream().filter(device -> device.getNodeId().endsWith("b")).toList();
-        IntStream.range(0, 100).forEach(_ -> disks.forEach(disk -> latencies.record(disk, 200_000_000)));
+        IntStream.range(0, 100).forEach(_ -> disks.forEach(disk -> latencies.record(disk.getNr(), 200_000_000)));
         var busy = streamedMibByDevice("a bb cc", latencies);
         assertThat(disks).hasSize(2).allSatisfy(disk -> assertThat(busy.get(disk.getNr())).as("of a fair 80").isBetween(16, 68));
 
-        IntStream.range(0, 300).forEach(_ -> disks.forEach(disk -> latencies.record(disk, 100_000)));
+        IntStream.range(0, 300).forEach(_ -> disks.forEach(disk -> latencies.record(disk.getNr(), 100_000)));
         assertThat(streamedMibByDevice("a bb cc", latencies).values()).allSatisfy(mib -> assertThat(mib).isBetween(72, 88));
     }
 
