@@ -283,7 +283,10 @@ final class RepairHistory extends ClusterHistory {
         var damage = redundancy.damage().stream().filter(bad -> redundancy.isHealable(bad.block())).toList();
         var chunks = List.copyOf(map.chunks(Role.DATA));
         var out = map.devices().stream().filter(VolumeDevice::getOut).map(VolumeDevice::getNr).collect(Collectors.toSet());
-        if (damage.isEmpty() || map.areNeeded(out)) {
+        // Before a commit only its mount knows that an absent disk is needed, and a scrub waits for the commits of all mounts.
+        boolean awaitsDisk = original.running().stream().flatMap(machine -> machine.mount.status().waits().stream())
+                .anyMatch(wait -> wait.what().contains("has a needed fragment or replica"));
+        if (damage.isEmpty() || map.areNeeded(out) || awaitsDisk) {
             return;
         }
         var mount = any(original.running()).mount;
@@ -295,7 +298,8 @@ final class RepairHistory extends ClusterHistory {
             });
         }
         if (!within(600 * SECOND, () -> passes.get() == 0)) {
-            throw new Violation(Kind.STUCK, "the scrub does not end");
+            throw new Violation(Kind.STUCK, "the scrub does not end. The mounts wait for "
+                    + original.running().stream().map(machine -> machine.mount.status().waits()).toList());
         }
         time.sleep(3 * SECOND);
         for (var bad : redundancy.damage()) {
