@@ -6,11 +6,13 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Spread;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 
 /// The end of a [History] with parity. The repaired volume meets no more harm than its code promises to bear, so nothing is excused.
 /// The programs work on.
@@ -34,7 +36,7 @@ final class Ordeals {
     }
 
     void happen(Ordeal ordeal) {
-        history.await("the planner does not rest", () -> isAtRest() && history.time.nowNanos() > oracle.placedAtNanos + REST_NANOS);
+        awaitRest();
         requireConverted();
         int bearable = oracle.map.chunks(Role.DATA).stream().mapToInt(chunk -> Fragments.lossesToDestroy(chunk.copies()) - 1).min()
                 .orElseThrow();
@@ -51,6 +53,20 @@ final class Ordeals {
         } else {
             scrub(victims);
         }
+    }
+
+    /// On a full volume a conversion takes many tiny rounds. It gets their time as long as it advances.
+    private void awaitRest() {
+        BooleanSupplier rests = () -> isAtRest() && history.time.nowNanos() > oracle.placedAtNanos + REST_NANOS;
+        for (long leastBytes = unconvertedBytes(); !rests.getAsBoolean(); leastBytes = Math.min(leastBytes, unconvertedBytes())) {
+            long beforeBytes = leastBytes;
+            history.await("the planner does not rest", () -> rests.getAsBoolean() || unconvertedBytes() < beforeBytes);
+        }
+    }
+
+    private long unconvertedBytes() {
+        int k = Spread.code(oracle.map.policy()).k();
+        return oracle.map.chunks(Role.DATA).stream().filter(chunk -> chunk.hasOtherCodeThan(k)).mapToLong(Chunk::bytes).sum();
     }
 
     /// A conversion may wait only for the disks that its code needs, or on a full volume. A second machine with one small disk
