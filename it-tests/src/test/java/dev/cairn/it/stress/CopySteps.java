@@ -14,6 +14,7 @@ import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.Arrays;
 import java.util.Collections;
@@ -27,6 +28,8 @@ import java.util.stream.Stream;
 /// Changes the machines, disks and copies of a cluster. Copies move in the background, beside the steps that follow.
 final class CopySteps {
     private static final int MIB = 1 << 20;
+    /// A mount takes more frequent commands for work, and its verifications then rest most of the time.
+    private static final Duration ASK_EVERY = Duration.ofSeconds(1);
     private static final Map<String, String> NEXT_FORM = Map.of("2", "2+1", "2+1", "3", "3", "2");
 
     private CopySteps() {}
@@ -41,16 +44,19 @@ final class CopySteps {
             return;
         }
         comeBack(run);
-        Run.awaiting("all copies").untilAsserted(() -> {
+        long unconvertedBytes = nodes.copies().getConversion().getBytesLeft();
+        Run.awaiting("all copies").pollInterval(ASK_EVERY).untilAsserted(() -> {
             var copies = nodes.copies();
-            if (copies.getLacksRoom() || copies.getConversion().getWaitsFor().equals("room")) {
+            // A full volume converts in dozens of small rounds. The simulation follows them to the end, and this test sees the first.
+            boolean advanced = copies.hasConversion() && copies.getConversion().getBytesLeft() < unconvertedBytes;
+            if (copies.getLacksRoom() || copies.getConversion().getWaitsFor().equals("room") || advanced) {
                 SpaceSteps.makeRoom(run);
             }
             assertThat(copies.getDevicesList()).extracting(ClusterDevice::getState).as("%s", copies).containsOnly("in");
             assertThat(copies.getSurvivesMachines() == 1 && copies.getUnderprotectedBytes() == 0 && !copies.hasRepair()
                     && !copies.hasConversion()).as("at rest: %s", copies).isTrue();
         });
-        Run.awaiting("a scrub after the rebuild").untilAsserted(() -> {
+        Run.awaiting("a scrub after the rebuild").pollInterval(ASK_EVERY).untilAsserted(() -> {
             long latest = 0;
             for (int node = 0; node < nodes.count(); node++) {
                 var report = nodes.orders(node).scrub("status");
