@@ -100,12 +100,13 @@ public final class AdminCall implements Call {
             throw new Refusal(Errno.EROFS, "the mount is read-only; use a writable one");
     }
 
-    /// An agent sends these for each file. Reading its mount table each time would cost more than the request itself.
+    /// An agent and `cairn sum` send these for each file. Reading their mount table each time would cost more than the request itself.
     private boolean isOnReadOnlyMount() {
         var mounts = request.calls.readOnlyMounts;
         boolean frequent = switch (asked.getBodyCase()) {
             case TAKE_WAITS -> true;
-            case WRITE_NOTES, PREPARE_STAGE, MOVE_BLOCKS, RELEASE -> asked.getIno() != 0;
+            case WRITE_NOTES -> asked.getIno() != 0 || !asked.getWriteNotes().getSha256().isEmpty();
+            case PREPARE_STAGE, MOVE_BLOCKS, RELEASE -> asked.getIno() != 0;
             default -> false;
         };
         return (!frequent || mounts.wasUsedBy(request)) && mounts.isUsedBy(request);

@@ -239,7 +239,7 @@ final class AdminQueries {
                 .setRetainedUntil(inode.retainedUntil).setRetained(Retention.holds(tx, inode) ? 1 : 0);
         // The kernel does not say whether the descriptor is open for reading, and a digest tells something about the contents.
         byte[] digest = call.asked.getStatMore().getSha256()
-                && (call.isOperator() || call.request.buffer.uid() == inode.uid || (inode.mode & 044) == 044)
+                && (call.request.buffer.uid() == inode.uid || (inode.mode & 044) == 044 || call.isOperator())
                 ? Digests.known(tx, inode) : null;
         if (digest != null) stat.setSha256(ByteString.copyFrom(digest));
         if (inode.isSymlink()) stat.setTarget(ByteString.copyFrom(Namespace.readlink(tx, inode.ino)));
