@@ -24,9 +24,9 @@
 # compares the first kind with another one; name a kind twice to see the noise. Needs root and a C compiler. Leaves nothing behind.
 #
 # All kinds run at once. Within a round they take turns at a few rows, in an order that alternates, so that a change in the machine's speed
-# hits them alike. The last round of the warm-up gives the counts, and a kind without a JVM gets only that one. The counts include the
-# nodes' periodic work, and whatever else uses the disk. Before smallcold, seqread and randread4k, file contents leave the caches of
-# clients, servers and kernel, while names and attributes stay.
+# hits them alike. A turn waits up to three seconds for busy nodes. The last round of the warm-up gives the counts, and a kind without a
+# JVM gets only that one. The counts include the nodes' periodic work, and whatever else uses the disk. Before smallcold, seqread and
+# randread4k, file contents leave the caches of clients, servers and kernel, while names and attributes stay.
 # A further kind is a function start_KIND, which mounts below $at and names each thing to measure with 'column'.
 set -euo pipefail
 

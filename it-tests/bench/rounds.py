@@ -40,6 +40,7 @@ METRICS = {"FUSE requests": r"cairn_fuse_requests_seconds_count",
            "bytes allocated": r"jvm_gc_memory_allocated_bytes_total|jvm_memory_used_bytes.*Eden"}
 # Deletions and merges end meanwhile, and the slots stop writing.
 REST_SECONDS, IDLE_SECONDS = 40, 15
+CALM_CORES, CALM_SAMPLE_SECONDS, CALM_SAMPLES_MAX = 0.25, 0.2, 15
 
 
 def disk_counts(work: Path) -> Counter:
@@ -169,6 +170,16 @@ def chosen_turns(options: argparse.Namespace) -> list[list[str]]:
     return [[row for row in turn if row in chosen] for turn in turns]
 
 
+def await_calm(columns: list[Column]) -> None:
+    """One column's compilers and merges would otherwise take the CPUs from the next column."""
+    for _ in range(CALM_SAMPLES_MAX):
+        before = [seconds for column in columns for seconds in column.node_cpu_seconds()]
+        time.sleep(CALM_SAMPLE_SECONDS)
+        after = [seconds for column in columns for seconds in column.node_cpu_seconds()]
+        if all(late - early <= CALM_CORES * CALM_SAMPLE_SECONDS for early, late in zip(before, after)):
+            return
+
+
 def measure(columns: list[Column], options: argparse.Namespace) -> None:
     for nr in range(1 - options.warm_ups, options.rounds + 1):
         began = time.monotonic()
@@ -176,7 +187,10 @@ def measure(columns: list[Column], options: argparse.Namespace) -> None:
             parts = [stack.enter_context(round_of(column, options)) for column in columns if nr >= 0 or column.nodes()]
             for turn in chosen_turns(options):
                 for part in parts if nr % 2 else reversed(parts):
-                    for row in filter(part.column.has, turn):
+                    rows = list(filter(part.column.has, turn))
+                    if rows and nr >= 0:
+                        await_calm(columns)
+                    for row in rows:
                         part.measure(row, timed=nr > 0, counted=nr == 0)
         took = time.monotonic() - began
         print(f"round {nr} has taken {took:.0f} s", flush=True)
