@@ -100,6 +100,7 @@ is_sparse "$mirror/old/sparse"
 ln late late-too
 follow 'Each update'
 cmp late "$mirror/old/late-too"
-follow 'The first copy' s/mirror-1/mirror-4/g
+# A new mirror-1 would make a later update go back to mirror-4.
+follow 'The first copy'
 same "$archive" "$mirror"
 [ "$(ls "$archive/.snapshots")" = mirror-4 ]
