@@ -165,7 +165,7 @@ groups:
         expr: increase(cairn_enospc_total[5m]) > 0 or count_over_time(cairn_enospc_total[5m]) < on(job, instance) group_left sum_over_time(up[5m]) and cairn_enospc_total
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.operation }} on {{ $labels.instance }} was refused for lack of {{ $labels.kind }}"
+          summary: "{{ $labels.operation }} on {{ $labels.instance }} was refused for lack of {{ $labels.kind }} space"
           action: "Programs have been told 'no space left on device'. See CairnSpaceLow; check that writers retry what they failed to write."
 
       - alert: CairnMergeDebtGrowing
@@ -217,14 +217,14 @@ groups:
         expr: increase(cairn_device_failures_total[10m]) > 0
         labels: {severity: page}
         annotations:
-          summary: "The {{ $labels.device }} device of {{ $labels.instance }} failed a read, write, flush or discard"
+          summary: "Device {{ $labels.device }} of {{ $labels.instance }} failed a read, write, flush or discard"
           action: "Look at the kernel's log and the disk's health (smartctl); be ready to replace it."
 
       - alert: CairnDeviceStalled
         expr: cairn_device_waiting_seconds > 15
         labels: {severity: page}
         annotations:
-          summary: "The {{ $labels.device }} device of {{ $labels.instance }} has not answered for {{ $value }} s"
+          summary: "Device {{ $labels.device }} of {{ $labels.instance }} has not answered for {{ $value }} s"
           action: "cairn status names the call. Look at the kernel's log for the disk; work continues when it answers."
 
       - alert: CairnMetadataDamaged

@@ -31,7 +31,7 @@ public record Condition(Name name, String what, String action) {
         /// The server cannot start, its journal fails, or an unfenced mount blocks others.
         SERVER_TROUBLE(Severity.CRITICAL, "do what the message says; the log has details"),
         /// The mount has no server.
-        SERVER_UNREACHABLE(Severity.CRITICAL, "no server answers: look at the log of the quorum slot's node"),
+        SERVER_UNREACHABLE(Severity.CRITICAL, "no server answers: start the slots that are missing, or read their nodes' logs"),
         /// This node reaches no quorum.
         SLOTS_MISSING(Severity.CRITICAL, "start the missing nodes, or repair the network to them; the volume then continues by itself"),
         /// The slots refuse this node's secret.

@@ -34,7 +34,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     private static final String NOT_OPENED = "it has not opened its devices and journal yet";
     private static final Duration STOPS_WITHIN = Duration.ofSeconds(30);
     static final String DURING_RESTART = "wait: programs keep the mount and go on when the node has started, but stopping the node would end the mount";
-    private static final String LAUNCHER = "cairn.launcher", READY = "it has just become ready";
+    private static final String LAUNCHER = "cairn.launcher", READY = "it is nearly ready";
 
     static NodeProcess of(NodeClient node, Cairn.Subcommand caller) throws IOException {
         return new NodeProcess(caller.environment(), new StateDirectory(Path.of(node.status().report().getState())), caller.progress());
