@@ -28,7 +28,7 @@ import java.util.stream.Stream;
 /// Changes the machines, disks and copies of a cluster. Copies move in the background, beside the steps that follow.
 final class CopySteps {
     private static final int MIB = 1 << 20;
-    /// A mount takes more frequent commands for work, and its verifications then rest most of the time.
+    /// With more frequent commands the mount would count as busy, and would throttle its verifications.
     private static final Duration ASK_EVERY = Duration.ofSeconds(1);
     private static final Map<String, String> NEXT_FORM = Map.of("2", "2+1", "2+1", "3", "3", "2");
 
