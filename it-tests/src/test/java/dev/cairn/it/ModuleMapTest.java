@@ -1,11 +1,14 @@
 package dev.cairn.it;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
 import com.tngtech.archunit.lang.syntax.ArchRuleDefinition;
 import com.tngtech.archunit.library.Architectures;
 import com.tngtech.archunit.library.dependencies.SlicesRuleDefinition;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 
@@ -140,6 +143,20 @@ class ModuleMapTest {
     void other_modules_change_files_only_by_whole_calls() {
         ArchRuleDefinition.noClasses().that().resideOutsideOfPackage("dev.cairn.filesystem..").should().dependOnClassesThat()
                 .haveNameMatching("dev\\.cairn\\.filesystem\\.(Inodes|Extents|Checksums|Entry|Tags|Usage)(\\$.*)?").check(classes);
+    }
+
+    @Test
+    void the_flags_of_a_device_are_read_as_named_states_and_changed_by_one_class() {
+        var flags = "Out|LostInVersion|Removing|Replaced|Evicted|Forced|Abandoned|Verified|VerifyAll|VerifyAgain|Unscrubbed";
+        assertThat(usersOfDevice("get(" + flags + ")")).containsOnly("Availability", "Removal", "VerificationState", "DeviceTransitions");
+        assertThat(usersOfDevice("(set|clear)(" + flags + "|SinceVersion|VerifyVersion|Verifier|Outdated)"))
+                .containsOnly("DeviceTransitions");
+    }
+
+    private List<String> usersOfDevice(String methods) {
+        return classes.stream().flatMap(one -> one.getAccessesFromSelf().stream())
+                .filter(access -> access.getTargetOwner().getName().startsWith("dev.cairn.proto.VolumeDevice"))
+                .filter(access -> access.getName().matches(methods)).map(access -> access.getOriginOwner().getSimpleName()).toList();
     }
 
     @Test

@@ -5,6 +5,7 @@ import dev.cairn.proto.ScrubSuspect;
 import dev.cairn.proto.SweepStep;
 import dev.cairn.proto.Swept;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -111,10 +112,10 @@ final class DiskPassCore {
         long sinceNanos = waitsSinceNanos.orElse(nowNanos);
         boolean wasLongOut = !hasLooked && startUnixSeconds - device.getOutSinceUnixSeconds() > PATIENCE.toSeconds();
         hasLooked = true;
-        skips = device.getOut() && (skips || wasLongOut || nowNanos - sinceNanos > PATIENCE.toNanos());
-        waitsSinceNanos = device.getOut() ? OptionalLong.of(sinceNanos) : OptionalLong.empty();
-        state.setIsOut(device.getOut());
-        return device.getOut() && !skips;
+        skips = Availability.isOut(device) && (skips || wasLongOut || nowNanos - sinceNanos > PATIENCE.toNanos());
+        waitsSinceNanos = Availability.isOut(device) ? OptionalLong.of(sinceNanos) : OptionalLong.empty();
+        state.setIsOut(Availability.isOut(device));
+        return Availability.isOut(device) && !skips;
     }
 
     /// Another reader gets another id: it may still have a sweep that stands elsewhere, or whose last answer was lost.

@@ -7,6 +7,7 @@ import dev.cairn.replication.io.Route.Target;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.VerificationState;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -28,7 +29,7 @@ final class FragmentLeaders {
     FragmentLeaders(DiskScrub disk, ChunkMap map) {
         this.disk = disk;
         peers = map.devices().stream().filter(device -> device.getVerifyVersion() == disk.getVerifyVersion())
-                .collect(Collectors.toMap(VolumeDevice::getNr, VolumeDevice::getVerifyAll));
+                .collect(Collectors.toMap(VolumeDevice::getNr, device -> VerificationState.of(device).suspectsAll()));
     }
 
     /// The copies that are read in the name of one, the lowest index first.

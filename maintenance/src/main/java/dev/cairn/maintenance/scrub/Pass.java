@@ -8,6 +8,7 @@ import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubReport.State;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.transaction.run.RunScrub;
 import java.time.Instant;
@@ -75,7 +76,7 @@ final class Pass {
     synchronized void tend(Map<Integer, VolumeDevice> devices, SpaceReport space) {
         Predicate<DiskScrub> canReturn = disk -> disk.getFinished() && disk.hasSkippedFrom() && disk.getReturns() < RETURNS_MAX
                 && !around.live().chunks().look(Pass::hasFragmentsOut)
-                && !(disk.getIsOut() && devices.containsKey(disk.getDevice()) && devices.get(disk.getDevice()).getOut());
+                && !(disk.getIsOut() && devices.containsKey(disk.getDevice()) && Availability.isOut(devices.get(disk.getDevice())));
         if (report.getState() == State.FINISHED && report.getDisksList().stream().anyMatch(canReturn)) {
             resume(0);
         }

@@ -14,6 +14,7 @@ import dev.cairn.proto.ScrubReport.State;
 import dev.cairn.proto.ScrubReportOrBuilder;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.journal.FileTree;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.text.Json;
 import dev.cairn.text.Redaction;
 import dev.cairn.transaction.Errno;
@@ -326,7 +327,7 @@ public final class Scrubber implements AutoCloseable {
         if (closed || chunks.isBehind()) return false;
         var devices = new TreeMap<Integer, VolumeDevice>();
         chunks.look(map -> List.copyOf(map.devices())).forEach(device -> devices.put(device.getNr(), device));
-        long in = devices.values().stream().filter(device -> !device.getOut()).count();
+        long in = devices.values().stream().filter(Availability::isIn).count();
         // A device that has returned may have a good copy.
         if (in > devicesIn) retryRepairs();
         devicesIn = in;

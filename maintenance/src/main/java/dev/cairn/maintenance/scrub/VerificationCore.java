@@ -2,6 +2,8 @@ package dev.cairn.maintenance.scrub;
 
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Availability;
+import dev.cairn.replication.map.VerificationState;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -53,12 +55,12 @@ final class VerificationCore {
     /// @param damaged this node lists damage
     List<Effect> reconcile(Map<Integer, VolumeDevice> devices, boolean damaged, long nowNanos, long unixSeconds) {
         var effects = cancelOutdated(devices);
-        var out = devices.values().stream().filter(VolumeDevice::getOut).map(VolumeDevice::getNr).toList();
-        for (var device : devices.values().stream().filter(one -> isAsked(one) && !one.getOut()).toList()) {
+        var out = devices.values().stream().filter(Availability::isOut).map(VolumeDevice::getNr).toList();
+        for (var device : devices.values().stream().filter(one -> isAsked(one) && Availability.isIn(one)).toList()) {
             var state = states.get(device.getNr());
             if (state == null || !answers(state, device)) {
                 effects.add(start(DiskScrub.newBuilder().setDevice(device.getNr()).setVerifyVersion(device.getVerifyVersion())
-                        .setLeavingOnly(!device.getVerifyAll()).setStartedSec(unixSeconds).build(), out, nowNanos));
+                        .setLeavingOnly(!VerificationState.of(device).suspectsAll()).setStartedSec(unixSeconds).build(), out, nowNanos));
             } else if (isComplete(state)) {
                 effects.add(new ReportVerified(device.getNr(), state.getVerifyVersion()));
             } else if (needsAnotherAttempt(state, out, damaged, nowNanos)) {
@@ -86,11 +88,12 @@ final class VerificationCore {
     }
 
     private boolean isAsked(VolumeDevice device) {
-        return device.getVerifyVersion() != 0 && device.getVerifier().equals(node);
+        return VerificationState.of(device).isRunning() && device.getVerifier().equals(node);
     }
 
     private static boolean answers(DiskScrub state, VolumeDevice device) {
-        return state.getVerifyVersion() == device.getVerifyVersion() && !(state.getLeavingOnly() && device.getVerifyAll());
+        return state.getVerifyVersion() == device.getVerifyVersion()
+                && !(state.getLeavingOnly() && VerificationState.of(device).suspectsAll());
     }
 
     private static boolean isComplete(DiskScrub state) {

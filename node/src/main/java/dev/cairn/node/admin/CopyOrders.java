@@ -11,6 +11,7 @@ import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.JournalArea;
+import dev.cairn.replication.map.Removal;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -102,7 +103,7 @@ public record CopyOrders(LocalVolume volume, Function<CopiesReport, ClusterCopie
     ClusterCopies cancel(List<Integer> numbers) {
         var report = ask(ManageCopies.newBuilder().addAllCancel(numbers));
         if (report.getDevicesList().stream().map(CopiesReport.Device::getDevice)
-                .anyMatch(device -> device.getRemoving() && numbers.contains(device.getNr()))) {
+                .anyMatch(device -> Removal.of(device).movesCopies() && numbers.contains(device.getNr()))) {
             throw new QuorumException("the server's version cannot cancel a removal; upgrade all machines, and repeat this command");
         }
         LOG.info("the operator cancels the removal of the devices {}", numbers);

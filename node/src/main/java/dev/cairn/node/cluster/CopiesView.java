@@ -9,9 +9,10 @@ import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.RebuildForecast;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
-import dev.cairn.replication.planner.DropRule;
+import dev.cairn.replication.map.Removal;
 import dev.cairn.replication.planner.Spread;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
@@ -88,7 +89,7 @@ public sealed class CopiesView permits PairView {
             }
         }
         // The emptied disks of a replaced machine are in the map only in case they return.
-        report.getDevicesList().stream().filter(found -> !found.getDevice().getReplaced() || found.getPlacedBytes() > 0)
+        report.getDevicesList().stream().filter(found -> Removal.of(found.getDevice()) != Removal.REPLACED || found.getPlacedBytes() > 0)
                 .forEach(found -> copies.addDevices(row(found)));
         return copies.build();
     }
@@ -123,7 +124,8 @@ public sealed class CopiesView permits PairView {
 
     ClusterDevice row(CopiesReport.Device found) {
         var device = found.getDevice();
-        var state = device.getRemoving() ? "removing" : !device.getOut() ? "in" : found.getSecondsToRebuild() > 0 ? "out" : "lost";
+        var state = Removal.of(device).movesCopies() ? "removing"
+                : Availability.of(device, found.getSecondsToRebuild()).name().toLowerCase(Locale.ROOT);
         var row = ClusterDevice.newBuilder().setNr(device.getNr()).setNode(device.getNodeId()).setState(state)
                 .setPath(device.getPath()).setWhyOut(device.getWhyOut())
                 .setSizeBytes(Spread.bytes(device) + device.getJournalBytes()).setPlacedBytes(found.getPlacedBytes())
@@ -171,13 +173,14 @@ public sealed class CopiesView permits PairView {
     }
 
     private List<CopiesReport.Device> unverified() {
-        return report.getDevicesList().stream().filter(found -> found.getAwaitsVerification() && !found.getDevice().getOut()).toList();
+        return report.getDevicesList().stream()
+                .filter(found -> found.getAwaitsVerification() && Availability.isIn(found.getDevice())).toList();
     }
 
     /// Whether repair leaves an outdated device alone until its sources are verified.
     private boolean awaitsSources() {
         return !unverified().isEmpty() && report.getDevicesList().stream().map(CopiesReport.Device::getDevice)
-                .anyMatch(device -> !device.getOut() && device.getOutdated() != VolumeDevice.Outdated.CURRENT);
+                .anyMatch(device -> Availability.isIn(device) && device.getOutdated() != VolumeDevice.Outdated.CURRENT);
     }
 
     private String survives() {
@@ -198,19 +201,21 @@ public sealed class CopiesView permits PairView {
     }
 
     private List<CopiesReport.Device> out() {
-        return report.getDevicesList().stream().filter(found -> found.getDevice().getOut() && isMissed(found)
+        return report.getDevicesList().stream().filter(found -> Availability.isOut(found.getDevice()) && isMissed(found)
                 && (found.getDevice().getOpening() != 0 || secondsOut(found.getDevice()) > ADDED_WITHIN.toSeconds())).toList();
     }
 
     /// A device that is being emptied is missed only if repair has ended without replacing its copies.
     private boolean isMissed(CopiesReport.Device found) {
-        return !found.getDevice().getRemoving() || (!DropRule.isEvicted(found.getDevice()) && found.getPlacedBytes() > 0
+        var removal = Removal.of(found.getDevice());
+        return removal == Removal.NONE || (!removal.mayLowerProtection() && found.getPlacedBytes() > 0
                 && report.getRepairBytesLeft() == 0 && unverified().isEmpty());
     }
 
     /// The devices whose last copy job has failed.
     private List<CopiesReport.Device> troubled() {
-        return report.getDevicesList().stream().filter(found -> !found.getTrouble().isEmpty() && !found.getDevice().getOut()).toList();
+        return report.getDevicesList().stream()
+                .filter(found -> !found.getTrouble().isEmpty() && Availability.isIn(found.getDevice())).toList();
     }
 
     private long secondsOut(VolumeDevice device) {
@@ -226,7 +231,7 @@ public sealed class CopiesView permits PairView {
     }
 
     private long machinesWithDisks() {
-        return report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(device -> !device.getRemoving())
+        return report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(device -> Removal.of(device) == Removal.NONE)
                 .map(VolumeDevice::getNodeId).distinct().count();
     }
 
@@ -236,7 +241,7 @@ public sealed class CopiesView permits PairView {
         if (report.getUnreachableBytes() > 0) {
             // Neither a repair nor a new device brings those blocks back.
             return "bring back " + named(report.getDevicesList().stream()
-                    .filter(found -> found.getDevice().getOut() && found.getPlacedBytes() > 0).toList(), _ -> "");
+                    .filter(found -> Availability.isOut(found.getDevice()) && found.getPlacedBytes() > 0).toList(), _ -> "");
         }
         if (unreadableBytes() > 0) {
             return "restore or delete the files that cannot be read from " + named(unreadable(), _ -> "");
@@ -294,7 +299,7 @@ public sealed class CopiesView permits PairView {
 
     /// Whether devices are out, and all of them are this node's.
     public boolean lacksOnlyDisksOf(String node) {
-        return report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(VolumeDevice::getOut)
+        return report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(Availability::isOut)
                 .map(VolumeDevice::getNodeId).distinct().toList().equals(List.of(node));
     }
 
@@ -364,12 +369,12 @@ public sealed class CopiesView permits PairView {
 
     /// No repair completes a stripe on fewer disks than it has fragments.
     private String remedyWithRoom() {
-        var working = report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(device -> !device.getOut()).toList();
+        var working = report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(Availability::isIn).toList();
         if (!code().hasParity() || new Spread(working, report.getPolicy(), nowSeconds).usableDrives() >= code().width()) {
             return Name.TOO_FEW_COPIES.action;
         }
         var away = report.getDevicesList().stream()
-                .filter(found -> found.getDevice().getOut() && !DropRule.isEvicted(found.getDevice())).toList();
+                .filter(found -> Availability.isOut(found.getDevice()) && !Removal.of(found.getDevice()).mayLowerProtection()).toList();
         return "%s needs %d working disks: %sadd disks with 'cairn device add PATH DIR'"
                 .formatted(code(), code().width(), away.isEmpty() ? "" : "bring back " + named(away, _ -> "") + ", or ");
     }

@@ -14,6 +14,8 @@ import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubSummary;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.access.NodeSummaries;
+import dev.cairn.replication.map.Availability;
+import dev.cairn.replication.map.VerificationState;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -86,10 +88,10 @@ final class AutomaticScrubs {
     /// first one scrubs. The marks go after the scrub has begun, so a crash may cause a second scrub, but loses none.
     private void scrubIfRebuilt(CopiesReport report, Scrubber scrubber) {
         var marked = report.getDevicesList().stream().filter(found -> !found.getAwaitsVerification()).map(CopiesReport.Device::getDevice)
-                .filter(device -> device.getUnscrubbed() && device.getVerifyVersion() == 0).toList();
+                .filter(VerificationState::isUnscrubbed).toList();
         boolean ended = report.getRepairBytesLeft() == 0 && (report.getUnderprotectedBytes() == 0 || report.getLacksRoom());
         // A scrub that runs ends first, because it may have taken days to get so far.
-        if (ended && marked.stream().filter(device -> !device.getOut()).limit(1)
+        if (ended && marked.stream().filter(Availability::isIn).limit(1)
                         .anyMatch(first -> first.getNodeId().equals(summaries.nodeId()))
                 && scrubber.status().getState() != ScrubReport.State.RUNNING) {
             LOG.info("the rebuild has ended, and a scrub verifies its copies");

@@ -4,6 +4,8 @@ import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.quorum.access.NodeSummaries;
+import dev.cairn.replication.map.Availability;
+import dev.cairn.replication.map.Removal;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
@@ -63,11 +65,12 @@ record DepartureRules(List<NodeSummary> nodes, List<SlotReport> slots) {
     /// Whether machines that are stopping or away may have all copies of some blocks. One write to such a block would hold up every
     /// later commit of its mount, so the mounts answer no change before it is committed.
     boolean losesLastCopies(CopiesReport copies) {
-        var devices = copies.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(device -> !device.getAbandoned())
-                .toList();
+        var devices = copies.getDevicesList().stream().map(CopiesReport.Device::getDevice)
+                .filter(device -> Removal.of(device) != Removal.ABANDONED).toList();
         long leavingMachines = nodes.stream().filter(node -> node.getCommitRequest() != 0)
-                .filter(node -> devices.stream().anyMatch(device -> !device.getOut() && device.getNodeId().equals(node.getNode()))).count();
-        boolean someAway = devices.stream().anyMatch(device -> device.getOut()
+                .filter(node -> devices.stream().anyMatch(device -> Availability.isIn(device) && device.getNodeId().equals(node.getNode())))
+                .count();
+        boolean someAway = devices.stream().anyMatch(device -> Availability.isOut(device)
                 && nodes.stream().noneMatch(node -> node.getNode().equals(device.getNodeId()) && NodeSummaries.isCurrent(node)));
         return (leavingMachines > 0 || someAway) && copies.getFewestMachines() <= leavingMachines;
     }

@@ -10,6 +10,7 @@ import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.DiskFacts;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -46,7 +47,7 @@ final class DiskReports {
 
     private DiskFacts describe(VolumeDevice device, DeviceGate gate) {
         // The path of a device that is out may lead to another disk.
-        if (!device.getOut() && !Objects.equals(openings.put(device.getNr(), device.getOpening()), device.getOpening())) {
+        if (Availability.isIn(device) && !Objects.equals(openings.put(device.getNr(), device.getOpening()), device.getOpening())) {
             var path = Path.of(ChunkMap.isOwned(device) ? device.getPath() : gate.name());
             Threads.start("cairn-disk-identity", () -> identities.put(device.getNr(), DiskIdentity.of(path)));
         }

@@ -5,6 +5,7 @@ import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.quorum.QuorumStatus;
+import dev.cairn.replication.map.Availability;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
@@ -60,9 +61,10 @@ public record RestartRules(String node, OptionalInt slot, List<SlotReport> slots
             return Optional.empty();
         }
         return devices.stream().filter(other -> !other.getDevice().getNodeId().equals(node))
-                .filter(other -> other.getMissingBytes() > 0 || (other.getDevice().getOut() && other.getPlacedBytes() > 0)).findFirst()
+                .filter(other -> other.getMissingBytes() > 0 || (Availability.isOut(other.getDevice()) && other.getPlacedBytes() > 0))
+                .findFirst()
                 .map(other -> "this machine may have the last copy of some blocks until device %d on %s %s".formatted(
                         other.getDevice().getNr(), other.getDevice().getNodeId(),
-                        other.getDevice().getOut() ? "is back or rebuilt" : "has caught up"));
+                        Availability.isOut(other.getDevice()) ? "is back or rebuilt" : "has caught up"));
     }
 }

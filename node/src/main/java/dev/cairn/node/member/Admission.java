@@ -23,6 +23,7 @@ import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.slots.QuorumNode;
 import dev.cairn.quorum.state.SlotId;
 import dev.cairn.replication.io.ChunkIo;
+import dev.cairn.replication.map.Availability;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -58,7 +59,7 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
         try {
             var report = report();
             rule = report.hasJournal() ? Optional.of(HistoryRule.of(report)) : rule;
-            devices(report).stream().filter(device -> !device.getOut() && !device.getLinkAddress().isEmpty())
+            devices(report).stream().filter(device -> Availability.isIn(device) && !device.getLinkAddress().isEmpty())
                     .forEach(device -> links.add(PortProbe.port(device.getLinkAddress(), device.getLinkPort())));
         } catch (QuorumException e) {
             LOG.info("only the slots try the ports of {}: {}", asked.getAddress(), e.getMessage());
@@ -111,7 +112,7 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
         requireNoneAhead(HistoryRule.of(report), asked.getJournalsList());
         var brought = devices.stream().filter(device -> asked.getDisksList().contains(device.getUuid())).toList();
         for (var device : brought) {
-            if (!device.getOut()) {
+            if (Availability.isIn(device)) {
                 var why = "one of the devices is a copy of %s:%s, which is in use; give another device"
                         .formatted(device.getHost(), device.getPath());
                 if (heard.stream().anyMatch(one -> one.getNode().equals(device.getNodeId()))) {

@@ -36,6 +36,7 @@ import dev.cairn.quorum.server.persistence.RecoveryChoice;
 import dev.cairn.quorum.server.persistence.StoredReplica;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.DeviceTransitions;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
@@ -304,7 +305,7 @@ public final class ClusterDisks implements DiskSet {
         var state = ServerState.restore(newest.state().snapshot());
         var map = state.chunks();
         var change = ChunkMapDelta.newBuilder().setVersion(map.version() + 1);
-        map.devices().forEach(device -> change.addDevices(device.toBuilder().setOut(false)));
+        map.devices().forEach(device -> change.addDevices(DeviceTransitions.assumeIn(device)));
         chunks().forEach(chunk -> {
             var reached = chunk.copies().stream().filter(copy -> isReached(map.device(copy.device()))).toList();
             if (reached.size() < chunk.copies().size() && map.heldByAny(reached, chunk.blocks()).contains(chunk.blocks())) {

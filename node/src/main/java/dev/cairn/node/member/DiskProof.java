@@ -18,6 +18,7 @@ import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.transaction.CommittedItems;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -64,7 +65,7 @@ record DiskProof(ServerState state, Map<Integer, BlockDevice> disks) {
     private BlockDevice view(Role space, Function<Chunk, List<Copy>> chosen, long firstByte) {
         var whole = state.chunks();
         var change = ChunkMapDelta.newBuilder().setVersion(whole.version() + 1);
-        whole.devices().forEach(device -> change.addDevices(device.toBuilder().setOut(false)));
+        whole.devices().forEach(device -> change.addDevices(DeviceTransitions.assumeIn(device)));
         whole.chunks(space).stream().map(chunk -> chunk.with(chosen.apply(chunk), List.of()))
                 .filter(chunk -> Copy.areDecodable(chunk.copies())).forEach(chunk -> change.addChunks(chunk.toMessage()));
         var map = ChunkMap.of(whole.toMessage());

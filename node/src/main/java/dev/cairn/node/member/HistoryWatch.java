@@ -18,6 +18,7 @@ import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.history.HistoryText;
+import dev.cairn.replication.map.Availability;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -129,7 +130,7 @@ public final class HistoryWatch implements AutoCloseable {
             known = heard.map(HistoryRule::of);
         }
         var out = heard.stream().flatMap(report -> report.getDevicesList().stream()).map(CopiesReport.Device::getDevice)
-                .filter(VolumeDevice::getOut).toList();
+                .filter(Availability::isOut).toList();
         var missing = (heard.isPresent() ? out.stream().map(device -> PortProbe.port(device.getLinkAddress(), device.getLinkPort()))
                 : labels.label().slots().all().stream().map(slot -> PortProbe.port(slot.address(), slot.linkPort())))
                 .filter(port -> !port.getAddress().isEmpty() && !port.equals(self)).distinct().toList();

@@ -25,7 +25,9 @@ import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.journal.JournalArea;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Removal;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -207,8 +209,8 @@ public final class OwnDisks implements AutoCloseable {
                 next.addDisks(withPresentPath(disk).toBuilder().setAdded(devices.containsKey(key(disk))));
             }
         }
-        devices.values().stream().filter(device -> member.getReplacedDevicesList().contains(device.getNr()) && device.getOut()
-                && !device.getRemoving()).forEach(device -> next.addReplacedDevices(device.getNr()));
+        devices.values().stream().filter(device -> member.getReplacedDevicesList().contains(device.getNr()) && Availability.isOut(device)
+                && Removal.of(device) == Removal.NONE).forEach(device -> next.addReplacedDevices(device.getNr()));
         var before = member;
         if (!next.build().equals(before)) {
             file.write(next);
@@ -274,7 +276,7 @@ public final class OwnDisks implements AutoCloseable {
     }
 
     private static boolean isIn(VolumeDevice device) {
-        return device != null && !device.getOut();
+        return device != null && Availability.isIn(device);
     }
 
     private static Map<ByteString, VolumeDevice> devices(CopiesReport report) {

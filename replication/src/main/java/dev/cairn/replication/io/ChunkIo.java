@@ -10,6 +10,7 @@ import dev.cairn.block.DeviceUser;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.IoPriority;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import java.time.Duration;
 import java.util.List;
@@ -219,7 +220,7 @@ public final class ChunkIo {
     boolean awaitReturn(VolumeDevice away) throws DeviceException {
         while (waiting.isNear(away.getOutSinceUnixSeconds(), RETURN_WITHIN)) {
             var now = chunks().look(map -> map.device(away.getNr()));
-            if (now == null || !now.getOut()) {
+            if (now == null || Availability.isIn(now)) {
                 return true;
             }
             park(noteWait(thisThread(), describe(away) + ", which is out and may have a good copy of a bad block", List.of(), nowNanos()));

@@ -14,6 +14,8 @@ import dev.cairn.replication.io.Route.Target;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.Removal;
+import dev.cairn.replication.map.VerificationState;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -223,9 +225,9 @@ public final class CopyWorker {
     private List<Target> sources(Route route) {
         var chunk = io.chunks().look(map -> map.chunkAt(copy.space(), route.blocks().start()));
         Comparator<Target> order = job.getVerifiedLater()
-                ? Comparator.<Target, Boolean>comparing(one -> one.device().getVerifyAll())
+                ? Comparator.<Target, Boolean>comparing(one -> VerificationState.of(one.device()).suspectsAll())
                         .thenComparing(one -> copy.isFragment() && !one.copy().hasSameBytesAs(copy))
-                        .thenComparing(one -> one.device().getRemoving())
+                        .thenComparing(one -> Removal.of(one.device()).movesCopies())
                 : Comparator.comparing(source -> chunk == null || !chunk.leaving().contains(source.copy()));
         boolean anyCode = !copy.isFragment() || (Target.areDecodable(targets)
                 && Stream.concat(route.targets().stream(), route.away().stream()).noneMatch(one -> one.copy().k() == copy.k()));

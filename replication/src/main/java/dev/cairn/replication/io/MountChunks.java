@@ -10,6 +10,7 @@ import dev.cairn.proto.Verification;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.WriteReport;
 import dev.cairn.replication.io.Route.Target;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.OverwriteRule;
@@ -336,7 +337,7 @@ public final class MountChunks {
     /// Whether a call at this device may be abandoned. The device comes in again only when that call has ended or is refused.
     public synchronized boolean hasGoneOut(VolumeDevice before) {
         var now = map.device(before.getNr());
-        return now == null || now.getOut() || now.getSinceVersion() != before.getSinceVersion();
+        return now == null || Availability.isOut(now) || now.getSinceVersion() != before.getSinceVersion();
     }
 
     synchronized boolean hasUnflushed(Role space) {
@@ -353,8 +354,8 @@ public final class MountChunks {
     public synchronized FlushStep next(Flush flush) {
         flush.left = writes.resolve(flush.left, map);
         var devices = writes.unflushedDevices(flush.left).stream().map(map::device).toList();
-        return new FlushStep(map.version(), devices.stream().filter(device -> !device.getOut()).toList(),
-                devices.stream().filter(VolumeDevice::getOut).toList(), flush.left.stream().anyMatch(batch -> batch.holders.size() > 1));
+        return new FlushStep(map.version(), devices.stream().filter(Availability::isIn).toList(),
+                devices.stream().filter(Availability::isOut).toList(), flush.left.stream().anyMatch(batch -> batch.holders.size() > 1));
     }
 
     /// @param succeeded false when the device has failed the flush, so that its unflushed writes are gone

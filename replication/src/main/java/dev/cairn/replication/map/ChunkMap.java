@@ -202,14 +202,6 @@ public final class ChunkMap {
         return !device.getNodeId().isEmpty();
     }
 
-    /// The record of a device for which no pass that has begun counts any more.
-    ///
-    /// @param all every copy on it has to be verified, and not only those beside a leaving one
-    public static VolumeDevice.Builder unverified(VolumeDevice device, boolean all) {
-        return device.toBuilder().clearVerified().clearVerifyVersion().clearVerifier().clearVerifyAgain()
-                .setVerifyAll(all || device.getVerifyAll() || device.getVerifyAgain());
-    }
-
     /// Whether each device is opened by one node alone. That is so for all devices of a volume, or for none.
     public boolean hasOwnedDevices() {
         return !devices.isEmpty() && isOwned(devices.firstEntry().getValue());
@@ -239,7 +231,7 @@ public final class ChunkMap {
     }
 
     public boolean isIn(Copy copy) {
-        return !devices.get(copy.device()).getOut();
+        return Availability.isIn(devices.get(copy.device()));
     }
 
     /// The chunk's copies whose devices are in.

@@ -24,7 +24,8 @@ public final class OverwriteRule {
     /// A device that is out is no source, but its pass may stand for all fragments of a chunk.
     private static boolean isUnverified(ChunkMap map, Copy copy) {
         var device = map.device(copy.device());
-        return device.getVerifyAll() && (!device.getOut() || (copy.isFragment() && device.getVerifyVersion() != 0));
+        return VerificationState.of(device).suspectsAll()
+                && (Availability.isIn(device) || (copy.isFragment() && VerificationState.of(device).isRunning()));
     }
 
     /// The copies that miss the block, and may have its bytes all the same.

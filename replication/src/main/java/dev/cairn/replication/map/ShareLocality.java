@@ -46,11 +46,12 @@ public final class ShareLocality {
     }
 
     private List<Extent> remoteBlocks(MountShare share, ChunkMap map) {
-        var local = map.devices().stream().filter(device -> device.getNodeId().equals(nodeId) && !device.getOut() && !device.getRemoving())
+        var local = map.devices().stream()
+                .filter(device -> device.getNodeId().equals(nodeId) && Availability.isIn(device) && Removal.of(device) == Removal.NONE)
                 .map(VolumeDevice::getNr).toList();
         boolean scarce = share.terms().dataLow() || share.terms().report().getData().getFree() < share.dataBlocks();
         // A mount without disks gives up only the blocks for which a write would wait.
-        var wanted = local.isEmpty() ? map.devices().stream().filter(device -> !device.getOut()).map(VolumeDevice::getNr).toList() : local;
+        var wanted = local.isEmpty() ? map.devices().stream().filter(Availability::isIn).map(VolumeDevice::getNr).toList() : local;
         return wanted.isEmpty() || scarce || !map.hasOwnedDevices() ? List.of()
                 : share.someFreeData().stream().flatMap(free -> map.chunks(Role.DATA, free).stream())
                         .filter(part -> wanted.stream().noneMatch(part::isOn)

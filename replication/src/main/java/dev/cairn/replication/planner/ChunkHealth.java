@@ -1,10 +1,10 @@
 package dev.cairn.replication.planner;
 
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.Removal;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.IdentityHashMap;
@@ -73,12 +73,7 @@ final class ChunkHealth {
     /// Whether the chunk is for data, and has a copy on a lost device that may return, and none on one that an operator removes.
     boolean awaitsReturn(Chunk chunk) {
         return chunk.space() == Role.DATA && chunk.copies().stream().anyMatch(this::isLost)
-                && chunk.copies().stream().noneMatch(copy -> leavesMap(map.device(copy.device())));
-    }
-
-    /// The record of a replaced machine's device stays, so that the device is known if it returns.
-    static boolean leavesMap(VolumeDevice device) {
-        return device.getRemoving() && !device.getReplaced();
+                && chunk.copies().stream().noneMatch(copy -> Removal.of(map.device(copy.device())).dropsRecord());
     }
 
     private boolean mayStay(Copy copy, Chunk chunk) {

@@ -1,9 +1,11 @@
 package dev.cairn.replication.planner;
 
-import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.DeviceTransitions;
+import dev.cairn.replication.map.Removal;
+import dev.cairn.replication.map.VerificationState;
 import java.util.List;
 import java.util.function.Predicate;
 import org.jspecify.annotations.NullMarked;
@@ -23,18 +25,13 @@ public final class DropRule {
     public DropRule(ChunkMap map, long unixSeconds) {
         this.map = map;
         spread = new Spread(map.devices(), map.policy(), unixSeconds);
-        withReplaced = new Spread(map.devices().stream().map(one -> one.getReplaced() ? one.toBuilder().clearRemoving().build() : one)
-                .toList(), map.policy(), unixSeconds);
+        withReplaced = new Spread(map.devices().stream()
+                .map(one -> Removal.of(one) == Removal.REPLACED ? DeviceTransitions.cancelRemoval(one) : one).toList(),
+                map.policy(), unixSeconds);
     }
 
-    /// Whether an operator has removed this very device during its present outage, or by force.
-    public static boolean isEvicted(VolumeDevice device) {
-        return device.getRemoving() && !device.getReplaced()
-                && ((device.getEvicted() && device.getOut()) || device.getForced() || device.getAbandoned());
-    }
-
-    private boolean isEvicted(Copy copy) {
-        return isEvicted(map.device(copy.device()));
+    private Removal removal(Copy copy) {
+        return Removal.of(map.device(copy.device()));
     }
 
     private boolean isLost(Copy copy) {
@@ -50,15 +47,14 @@ public final class DropRule {
         if (candidates.isEmpty()) {
             return List.of();
         }
-        var all = without(chunk.copies(), copy -> candidates.contains(copy) && isEvicted(copy));
+        var all = without(chunk.copies(), copy -> candidates.contains(copy) && removal(copy).mayLowerProtection());
         var successors = without(all, copy -> candidates.contains(copy) || isLost(copy));
         if (!Copy.areDecodable(successors)) {
             return List.of();
         }
         int k = successors.getFirst().k();
         var layout = spread.layout(chunk.space(), k);
-        var former = all.stream().anyMatch(copy -> map.device(copy.device()).getReplaced()) ? withReplaced.layout(chunk.space(), k)
-                : layout;
+        var former = all.stream().anyMatch(copy -> removal(copy) == Removal.REPLACED) ? withReplaced.layout(chunk.space(), k) : layout;
         int requiredDisks = former.spread().fatalDisksRequired(chunk.space(), k);
         if (layout.protects(successors, layout.fatalDisks()) && former.protects(successors, requiredDisks)) {
             return candidates;
@@ -75,8 +71,9 @@ public final class DropRule {
     /// The devices that have to be verified before the chunk's leaving copies go. A dead and evicted device heals nothing, so its
     /// copies wait for none.
     public List<Integer> unverified(Chunk chunk) {
-        return chunk.leaving().stream().allMatch(copy -> isEvicted(copy) && isLost(copy)) ? List.of()
-                : without(chunk.staying(), this::isLost).stream().map(Copy::device).filter(nr -> !map.device(nr).getVerified()).toList();
+        return chunk.leaving().stream().allMatch(copy -> removal(copy).mayLowerProtection() && isLost(copy)) ? List.of()
+                : without(chunk.staying(), this::isLost).stream().map(Copy::device)
+                        .filter(nr -> VerificationState.of(map.device(nr)) != VerificationState.VERIFIED).toList();
     }
 
     /// The leaving copies that may be dropped now.
@@ -91,6 +88,6 @@ public final class DropRule {
 
     /// The copies that go without a successor: their devices are out, and an operator has given up by force what only those have.
     List<Copy> abandoned(Chunk chunk) {
-        return without(chunk.copies(), copy -> map.isIn(copy) || !map.device(copy.device()).getAbandoned());
+        return without(chunk.copies(), copy -> map.isIn(copy) || removal(copy) != Removal.ABANDONED);
     }
 }

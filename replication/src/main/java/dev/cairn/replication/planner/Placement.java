@@ -8,6 +8,8 @@ import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.DeviceTransitions;
+import dev.cairn.replication.map.Removal;
 import dev.cairn.replication.planner.Room.Domain;
 import java.util.ArrayList;
 import java.util.List;
@@ -227,7 +229,7 @@ public final class Placement {
         }
         markUnverified();
         boolean unfinished = lacksRoom || health.converts || bytesBeyondLimit() > 0
-                || map.devices().stream().anyMatch(ChunkHealth::leavesMap)
+                || map.devices().stream().map(Removal::of).anyMatch(Removal::dropsRecord)
                 || irregular.stream().anyMatch(piece -> piece.chunk.copies().size() > spread.copies(piece.chunk.space()));
         var step = new Step(draft.change.build(), metadataEnd, draft.dataAddresses.end, unfinished, lacksRoom,
                 lacksRoom ? rebuildShortfallBytes : 0, health.converts ? conversionWait : CopiesReport.ConversionWait.FOR_NOTHING);
@@ -288,8 +290,8 @@ public final class Placement {
                 boolean filled = !piece.free && piece.added.contains(copy);
                 if (filled || drops || piece.suspect) {
                     var device = marked.getOrDefault(copy.device(), map.device(copy.device()));
-                    marked.put(copy.device(), ChunkMap.unverified(device, piece.suspect || (filled && (piece.rebuilt || !drops)))
-                            .setUnscrubbed(device.getUnscrubbed() || (filled && piece.rebuilt)).build());
+                    marked.put(copy.device(), filled && piece.rebuilt ? DeviceTransitions.receiveRebuilt(device)
+                            : piece.suspect || !drops ? DeviceTransitions.suspect(device) : DeviceTransitions.resetVerification(device));
                 }
             }
         }
@@ -298,7 +300,7 @@ public final class Placement {
 
     private void removeEmptyDevices() {
         for (var device : map.devices()) {
-            if (ChunkHealth.leavesMap(device) && pieces.stream().noneMatch(piece -> piece.chunk.isOn(device.getNr()))) {
+            if (Removal.of(device).dropsRecord() && pieces.stream().noneMatch(piece -> piece.chunk.isOn(device.getNr()))) {
                 draft.change.addRemovedDevices(device.getNr());
             }
         }

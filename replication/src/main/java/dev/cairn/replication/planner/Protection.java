@@ -4,6 +4,7 @@ import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.CopiesReport;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
@@ -43,7 +44,7 @@ public final class Protection {
 
     private CopiesReport.Builder report() {
         map.devices().forEach(device -> devices.put(device.getNr(), CopiesReport.Device.newBuilder().setDevice(device)
-                .setSecondsToRebuild(device.getOut() ? spread.secondsToRebuild(device) : 0)));
+                .setSecondsToRebuild(Availability.isOut(device) ? spread.secondsToRebuild(device) : 0)));
         if (withUsage) {
             devices.values().forEach(device -> device.setUsedBytes(0));
         }
@@ -52,7 +53,8 @@ public final class Protection {
         }
         for (var device : devices.values()) {
             report.addDevices(device);
-            report.setRepairBytesLeft(report.getRepairBytesLeft() + (device.getDevice().getOut() ? 0 : device.getMissingBytes()));
+            report.setRepairBytesLeft(report.getRepairBytesLeft()
+                    + (Availability.isOut(device.getDevice()) ? 0 : device.getMissingBytes()));
         }
         if (report.hasUnconvertedBytes()) {
             long usedBytes = (pools.policy().dataBlocks() - pools.dataFree().blocks()) * Role.DATA.blockBytes();
@@ -82,7 +84,7 @@ public final class Protection {
             if (withUsage) {
                 device.setUsedBytes(device.getUsedBytes() + usedBytes / copy.k());
             }
-            if (!device.getDevice().getOut()) {
+            if (Availability.isIn(device.getDevice())) {
                 in.add(copy);
                 behindBytes = Math.max(behindBytes, missingBytes);
                 if (missingBytes == 0) {

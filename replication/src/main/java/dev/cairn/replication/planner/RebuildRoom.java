@@ -4,6 +4,9 @@ import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Availability;
+import dev.cairn.replication.map.DeviceTransitions;
+import dev.cairn.replication.map.Removal;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
@@ -23,12 +26,12 @@ public final class RebuildRoom {
     /// Empty without a reserve, or when the volume has too few disks for it.
     public static OptionalLong dataLimitBytes(Collection<VolumeDevice> devices, CopyPolicy policy, SpacePools pools) {
         return policy.getReservedDisks() == 0 ? OptionalLong.empty() : capacityBytes(
-                devices.stream().map(device -> device.toBuilder().clearOut().build()).toList(), policy, pools, policy.getReservedDisks());
+                devices.stream().map(DeviceTransitions::assumeIn).toList(), policy, pools, policy.getReservedDisks());
     }
 
     /// The data that fits without the devices that are out and so many further disks. Empty when it could not get its full protection.
     static OptionalLong capacityBytes(Collection<VolumeDevice> devices, CopyPolicy policy, SpacePools pools, int lostDisks) {
-        var left = without(devices, VolumeDevice::getOut);
+        var left = without(devices, Availability::isOut);
         long leastBytes = Long.MAX_VALUE;
         for (int i = 0; i < lostDisks; i++) {
             var before = left;
@@ -51,7 +54,7 @@ public final class RebuildRoom {
 
     /// More data than this does not fit after the loss of the worst disk, even if the disks are filled to the last byte.
     static long capacityBytesMax(Collection<VolumeDevice> devices, CopyPolicy policy, SpacePools pools) {
-        var left = without(devices, VolumeDevice::getOut);
+        var left = without(devices, Availability::isOut);
         return largestDrives(left).stream().map(drive -> new Spread(without(left, one -> Spread.drive(one).equals(drive)), policy, 0))
                 .mapToLong(spread -> spread.dataCapacityBytes(Role.METADATA.blockBytes()
                         * Math.min(pools.policy().metadataBlocks(), Placement.metadataBlocksWanted(pools, spread)))).min().orElse(0);
@@ -59,12 +62,12 @@ public final class RebuildRoom {
 
     private static List<VolumeDevice> without(Collection<VolumeDevice> devices, Predicate<VolumeDevice> lost) {
         return devices.stream().map(device -> !lost.test(device) ? device
-                : device.toBuilder().setOut(true).setLostInVersion(device.getSinceVersion() + 1).build()).toList();
+                : DeviceTransitions.assumeLost(device)).toList();
     }
 
     /// One of each machine.
     private static List<String> largestDrives(List<VolumeDevice> devices) {
-        return devices.stream().filter(device -> !device.getOut() && !device.getRemoving())
+        return devices.stream().filter(device -> Availability.isIn(device) && Removal.of(device) == Removal.NONE)
                 .collect(Collectors.groupingBy(VolumeDevice::getNodeId, TreeMap::new,
                         Collectors.groupingBy(Spread::drive, TreeMap::new, Collectors.summingLong(Spread::bytes))))
                 .values().stream().map(drives -> Collections.max(drives.entrySet(), Map.Entry.comparingByValue()).getKey()).toList();

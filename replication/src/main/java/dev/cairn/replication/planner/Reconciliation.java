@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.Losses;
+import dev.cairn.replication.map.Removal;
 import dev.cairn.replication.planner.Room.Domain;
 import java.util.ArrayDeque;
 import java.util.Comparator;
@@ -103,7 +104,8 @@ final class Reconciliation {
             return;
         }
         boolean awaitsFill = (!piece.added.isEmpty() || complete.size() < kept.size())
-                && others(piece, kept).stream().allMatch(copy -> health.isLost(copy) && !map.device(copy.device()).getRemoving());
+                && others(piece, kept).stream()
+                        .allMatch(copy -> health.isLost(copy) && Removal.of(map.device(copy.device())) == Removal.NONE);
         retire(piece, kept, _ -> !awaitsFill);
     }
 
@@ -111,7 +113,7 @@ final class Reconciliation {
         if (replenish(piece, kept, deferredCopies) == Search.ENOUGH) {
             surplus(piece, kept);
         } else {
-            retire(piece, kept, copy -> health.isLost(copy) && ChunkHealth.leavesMap(map.device(copy.device())));
+            retire(piece, kept, copy -> health.isLost(copy) && Removal.of(map.device(copy.device())).dropsRecord());
         }
     }
 

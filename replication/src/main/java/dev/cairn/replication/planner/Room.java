@@ -4,6 +4,7 @@ import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
@@ -72,7 +73,7 @@ final class Room {
         for (var device : spread.usable()) {
             long first = Math.ceilDiv(device.getFirstByte(), UNIT_BYTES);
             long units = device.getEndByte() / UNIT_BYTES - first;
-            if (!device.getOut() && units > 0) {
+            if (Availability.isIn(device) && units > 0) {
                 // Fragments need their own drives also while they are converted to replicas.
                 int domainNr = map.hasParity() ? spread.drive(device.getNr()) : spread.domain(device.getNr());
                 var domain = domains.computeIfAbsent(domainNr, _ -> new Domain());

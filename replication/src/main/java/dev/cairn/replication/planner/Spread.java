@@ -4,10 +4,12 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeDevice.Medium;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.Removal;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Collections;
@@ -51,7 +53,7 @@ public final class Spread {
         this.policy = policy;
         this.unixSeconds = unixSeconds;
         rebuildAfterSeconds = effective(policy).getRebuildAfterSeconds();
-        var staying = devices.stream().filter(device -> !device.getRemoving()).toList();
+        var staying = devices.stream().filter(device -> Removal.of(device) == Removal.NONE).toList();
         // Copies on the partitions of an only disk still help against bad sectors.
         boolean byDrive = staying.stream().map(Spread::drive).distinct().count() > 1;
         machines = numbered(devices, VolumeDevice::getNodeId);
@@ -130,13 +132,12 @@ public final class Spread {
 
     /// Whether the device is out and its copies are rebuilt elsewhere.
     public boolean isLost(VolumeDevice device) {
-        return device.getOut() && secondsToRebuild(device) == 0;
+        return Availability.of(device, secondsToRebuild(device)) == Availability.LOST;
     }
 
     /// For a device that is out.
     public long secondsToRebuild(VolumeDevice device) {
-        return device.getLostInVersion() > device.getSinceVersion() ? 0
-                : Math.max(0, device.getOutSinceUnixSeconds() + rebuildAfterSeconds - unixSeconds);
+        return Availability.isDeclaredLost(device) ? 0 : Math.max(0, device.getOutSinceUnixSeconds() + rebuildAfterSeconds - unixSeconds);
     }
 
     boolean isUsable(Copy copy) {
@@ -149,7 +150,7 @@ public final class Spread {
 
     /// While a device is out and not yet lost, nobody knows how much room there is. The size of the volume stays as it is then.
     public boolean isAllIn() {
-        return usable.values().stream().noneMatch(VolumeDevice::getOut);
+        return usable.values().stream().noneMatch(Availability::isOut);
     }
 
     /// As [Layout#fatalDisks], without the replicas of metadata that the default makes only where there is room.
@@ -243,7 +244,7 @@ public final class Spread {
 
     /// The usable domains that can take copies now. A device that has just been added comes in by itself.
     public int workingDomains() {
-        return (int) usable.values().stream().filter(device -> !device.getOut() || device.getOpening() == 0)
+        return (int) usable.values().stream().filter(device -> Availability.isIn(device) || device.getOpening() == 0)
                 .map(device -> domain(device.getNr())).distinct().count();
     }
 

@@ -10,6 +10,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.replication.io.MountChunks;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.MapPages;
@@ -82,8 +83,9 @@ final class MapFollower {
     /// The server logs a device that goes out, too, but an operator reads the log of the machine at hand.
     private void logChange(VolumeDevice device) {
         var before = chunks.look(map -> map.device(device.getNr()));
-        if (before != null && before.getOut() != device.getOut()) {
-            LOG.info("the server has put {} {}", ChunkIo.describe(device), device.getOut() ? "out, because " + device.getWhyOut() : "in");
+        if (before != null && Availability.isOut(before) != Availability.isOut(device)) {
+            LOG.info("the server has put {} {}", ChunkIo.describe(device),
+                    Availability.isIn(device) ? "in" : "out, because " + device.getWhyOut());
         }
     }
 

@@ -9,6 +9,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
@@ -63,7 +64,7 @@ public final class DataChoice {
         long zoneBlocks = state.geometry().getDataZoneBlocks();
         if (map.hasOwnedDevices() && count > 0) {
             String node = state.mounts().get(rid).nodeId;
-            var unsound = devices(device -> device.getOut() || failing.contains(device.getNr()));
+            var unsound = devices(device -> Availability.isOut(device) || failing.contains(device.getNr()));
             var local = devices(device -> device.getNodeId().equals(node) && !unsound.contains(device.getNr()));
             Predicate<Chunk> sound = chunk -> chunk.copies().stream()
                     .allMatch(copy -> !unsound.contains(copy.device()) || isRebuiltFragment(copy, chunk, unsound));
@@ -91,7 +92,7 @@ public final class DataChoice {
     /// when too few other blocks are free: a full volume would be the wrong answer.
     public List<Extent> preferWritable(long rid, Role space, List<Extent> chosen, int extentsMax) {
         var map = state.chunks();
-        if (chosen.isEmpty() || map.devices().stream().noneMatch(VolumeDevice::getOut)) {
+        if (chosen.isEmpty() || map.devices().stream().noneMatch(Availability::isOut)) {
             return chosen;
         }
         var writable = writable(rid);
@@ -110,7 +111,7 @@ public final class DataChoice {
 
     /// A mount may start before any disk is in. Those of its own machine are about to come then.
     private Predicate<Chunk> writable(long rid) {
-        var in = devices(device -> !device.getOut());
+        var in = devices(Availability::isIn);
         var usable = in.isEmpty() ? devices(device -> device.getNodeId().equals(state.mounts().get(rid).nodeId)) : in;
         return chunk -> usable.isEmpty()
                 || Copy.areDecodable(chunk.copies().stream().filter(copy -> usable.contains(copy.device())).toList());

@@ -9,6 +9,7 @@ import dev.cairn.proto.SlotsHeard;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.quorum.state.SlotId;
+import dev.cairn.replication.map.Availability;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -184,7 +185,7 @@ public final class NodeTable {
         if (state.chunks().areNeeded(disks)) {
             return Rank.NEEDED;
         }
-        return disks.stream().allMatch(nr -> state.chunks().device(nr).getOut()) ? Rank.DEVICES_OUT : Rank.DEVICES_IN;
+        return disks.stream().allMatch(nr -> Availability.isOut(state.chunks().device(nr))) ? Rank.DEVICES_OUT : Rank.DEVICES_IN;
     }
 
     private Set<Integer> disks(String nodeId) {

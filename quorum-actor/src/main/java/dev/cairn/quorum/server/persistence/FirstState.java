@@ -12,9 +12,11 @@ import dev.cairn.quorum.server.replication.MapDesk;
 import dev.cairn.quorum.server.replication.PairConversion;
 import dev.cairn.quorum.server.replication.PlacementDesk;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.planner.Placement;
 import java.time.Instant;
 import java.util.List;
@@ -87,16 +89,16 @@ public final class FirstState {
         RecordedState.endMounts(state);
         var change = ChunkMapDelta.newBuilder().setVersion(state.chunks().version() + 1);
         for (var device : devices) {
-            boolean lost = device.getOut() && device.getLostInVersion() > device.getSinceVersion();
-            change.addDevices(lost ? device.toBuilder() : out(state, device, device.getNr()).setOutSinceUnixSeconds(now.getEpochSecond()));
+            change.addDevices(Availability.isDeclaredLost(device) ? device.toBuilder()
+                    : out(state, DeviceTransitions.outSince(device, now.getEpochSecond()), device.getNr()));
         }
         RecordedState.apply(state, ServerEvent.newBuilder().setChunkMapChanged(change));
         return state;
     }
 
     private static VolumeDevice.Builder out(ServerState state, VolumeDevice disk, int nr) {
-        return disk.toBuilder().setNr(nr).setOut(true).setWhyOut("its node has not opened it yet")
-                .setSinceVersion(state.chunks().version() + 1);
+        return DeviceTransitions.putOut(disk, "its node has not opened it yet", state.chunks().version() + 1, disk.getOutSinceUnixSeconds())
+                .toBuilder().setNr(nr);
     }
 
     private static ServerState own(ServerState state, ChunkMapDelta.Builder change) {

@@ -5,6 +5,7 @@ import dev.cairn.block.FencedException;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.io.ChunkIo;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.planner.Spread;
 import java.time.Duration;
@@ -74,7 +75,7 @@ final class JournalHealth {
     Optional<String> review(ChunkMap map, List<VolumeDevice> written, boolean lacksAllDisks, long nowNanos) {
         written.forEach(device -> failures.remove(device.getNr()));
         written.forEach(device -> presumed.remove(device.getNr()));
-        var possible = map.devices().stream().filter(device -> !device.getOut() && device.getJournalBytes() > 0).toList();
+        var possible = map.devices().stream().filter(device -> Availability.isIn(device) && device.getJournalBytes() > 0).toList();
         if (!lacksAllDisks && JournalPlacement.DOMAINS.stream()
                 .allMatch(domain -> domains(map, written, domain) >= domains(map, possible, domain))) {
             soundNanos = nowNanos;

@@ -1,7 +1,9 @@
 package dev.cairn.quorum.server.persistence;
 
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.Removal;
 import dev.cairn.replication.planner.Spread;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -25,9 +27,9 @@ final class JournalPlacement {
     /// @param mayBegin whether a new replica may begin on a disk now
     static List<VolumeDevice> choose(ChunkMap map, Predicate<VolumeDevice> hasReplica, Predicate<VolumeDevice> mayBegin,
             Predicate<VolumeDevice> hasFailed) {
-        var candidates = map.devices().stream().filter(device -> device.getJournalReady() && !device.getOut())
+        var candidates = map.devices().stream().filter(device -> device.getJournalReady() && Availability.isIn(device))
                 .filter(hasReplica.or(mayBegin))
-                .sorted(Comparator.comparing(VolumeDevice::getRemoving)
+                .sorted(Comparator.comparing((VolumeDevice device) -> Removal.of(device).movesCopies())
                         .thenComparing(device -> hasFailed.test(device) || !Spread.isForMetadata(device, map.devices(), map.policy()))
                         .thenComparing(device -> !hasReplica.test(device))
                         .thenComparing(hasFailed::test)

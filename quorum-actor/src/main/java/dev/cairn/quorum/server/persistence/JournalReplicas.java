@@ -5,6 +5,7 @@ import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.planner.Spread;
 import java.util.List;
@@ -61,7 +62,7 @@ final class JournalReplicas {
     /// Whether there is no replica because the disks have no area for it yet, or one that is too small.
     boolean lacksRoom(ChunkMap map) {
         return open.isEmpty() && (map.devices().stream().noneMatch(VolumeDevice::getJournalReady)
-                || map.devices().stream().filter(device -> !device.getOut())
+                || map.devices().stream().filter(Availability::isIn)
                         .anyMatch(device -> !device.getJournalReady() || !JournalArea.of(device).hasRoomFor(imageBytes)));
     }
 

@@ -18,8 +18,10 @@ import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.map.Losses;
 import dev.cairn.replication.map.OverwriteRule;
+import dev.cairn.replication.map.VerificationState;
 import dev.cairn.replication.planner.Spread;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -431,9 +433,10 @@ final class CopyDesk {
                 .addAllAlso(Copy.messages(best.targets.stream().filter(target -> !target.equals(best.copy)).toList()))
                 .addAllInShare(Extent.messages(Code.wholeSectors(best.copy.k(), inShare(rid, best.copy.space(), best.blocks))))
                 .setReadsBack(moves && best.targets.stream().map(target -> maps.map().device(target.device()))
-                        .anyMatch(one -> one.getVerified() || one.getVerifyVersion() != 0));
+                        .map(VerificationState::of).anyMatch(VerificationState::hasBegun));
         boolean needsProof = ChunkMap.isOwned(device) && !best.targets.stream().map(target -> maps.map().device(target.device()))
-                .allMatch(one -> one.getVerifyVersion() == 0 && (one.getVerifyAll() || (moves && !one.getVerified())));
+                .map(VerificationState::of)
+                .allMatch(one -> one == VerificationState.SUSPECT || (moves && one == VerificationState.UNVERIFIED));
         // A cross-check would read the bad sectors that the job goes round.
         job.setCrossChecks(needsProof && !errors.areKnownIn(best.copy.space(), best.blocks));
         var openings = new TreeMap<Copy, Long>();
@@ -498,10 +501,10 @@ final class CopyDesk {
         boolean defers = maps.map().device(job.copy.device()).getOutdated() != VolumeDevice.Outdated.CURRENT;
         for (var copy : copies) {
             var device = maps.map().device(copy.device());
-            var next = defers || device.getVerifyVersion() != 0 ? device.toBuilder().clearVerified().setVerifyAgain(true)
-                    : ChunkMap.unverified(device, true);
-            if (!next.build().equals(device)) {
-                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(next));
+            var next = defers || VerificationState.of(device).isRunning() ? DeviceTransitions.suspectLater(device)
+                    : DeviceTransitions.suspect(device);
+            if (!next.equals(device)) {
+                maps.change(draft, next);
             }
         }
     }
@@ -520,8 +523,8 @@ final class CopyDesk {
         for (var blocks : failed.getBlocksList().stream().filter(one -> !Runs.badExtent(one)).map(Extent::of).toList()) {
             var device = maps.map().device(source.device());
             if (device != null && job.unspoiled.overlaps(blocks) && errors.add(source, blocks, job.message.getPieceBlocks() == 1, nowNanos)
-                    && ChunkMap.isOwned(device) && !device.getVerifyAll()) {
-                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(device, true)));
+                    && ChunkMap.isOwned(device) && !VerificationState.of(device).suspectsAll()) {
+                maps.change(draft, DeviceTransitions.suspect(device));
             }
         }
     }

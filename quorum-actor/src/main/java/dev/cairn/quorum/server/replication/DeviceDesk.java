@@ -16,7 +16,11 @@ import dev.cairn.quorum.server.decision.NodeTable;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.io.ChunkIo;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.DeviceTransitions;
+import dev.cairn.replication.map.Removal;
+import dev.cairn.replication.map.VerificationState;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -96,7 +100,7 @@ public final class DeviceDesk {
     }
 
     private List<VolumeDevice> ownedAndIn() {
-        return maps.map().devices().stream().filter(device -> ChunkMap.isOwned(device) && !device.getOut()).toList();
+        return maps.map().devices().stream().filter(device -> ChunkMap.isOwned(device) && Availability.isIn(device)).toList();
     }
 
     /// Whether no disk has been reported in this term, although disks keep the journal. A mount that has lived through a failover
@@ -120,10 +124,10 @@ public final class DeviceDesk {
         faults.tick(unixSeconds.getAsLong());
         for (var device : ownedAndIn()) {
             if (nodes.isOut(device)) {
-                putOut(draft, device.toBuilder(), "its node is silent");
+                putOut(draft, device, "its node is silent");
             } else if (fences.values().stream().anyMatch(
                     fence -> watch(device).gateVersion < fence.version && ticks - fence.sinceTick > FENCE_MAX.dividedBy(tick))) {
-                putOut(draft, device.toBuilder(), "it has not confirmed a fence");
+                putOut(draft, device, "it has not confirmed a fence");
             }
         }
     }
@@ -132,7 +136,7 @@ public final class DeviceDesk {
         for (var device : ownedAndIn()) {
             if (ended.stream().anyMatch(node -> node.getId().equals(device.getNodeId())
                     && node.getIncarnation() == device.getNodeIncarnation())) {
-                putOut(draft, device.toBuilder(), "its node has ended");
+                putOut(draft, device, "its node has ended");
             }
         }
     }
@@ -159,19 +163,18 @@ public final class DeviceDesk {
 
     private void failed(DecisionDraft draft, VolumeDevice device, String why) {
         faults.failed(device, unixSeconds.getAsLong())
-                .ifPresentOrElse(lost -> putOutFaulted(draft, lost, why), () -> putOut(draft, device.toBuilder(), why));
+                .ifPresentOrElse(lost -> putOutFaulted(draft, lost, why), () -> putOut(draft, device, why));
     }
 
     private void putOutFaulted(DecisionDraft draft, VolumeDevice lost, String why) {
-        putOut(draft, lost.toBuilder(), "it keeps failing: " + why);
+        putOut(draft, lost, "it keeps failing: " + why);
     }
 
-    private void putOut(DecisionDraft draft, VolumeDevice.Builder device, String why) {
-        if (!device.getOut()) {
-            LOG.warn("{} is out, because {}", ChunkIo.describe(device.build()), why);
-            device.setOutSinceUnixSeconds(unixSeconds.getAsLong());
+    private void putOut(DecisionDraft draft, VolumeDevice device, String why) {
+        if (Availability.isIn(device)) {
+            LOG.warn("{} is out, because {}", ChunkIo.describe(device), why);
         }
-        maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.setOut(true).setWhyOut(why).setSinceVersion(maps.nextVersion())));
+        maps.change(draft, DeviceTransitions.putOut(device, why, maps.nextVersion(), unixSeconds.getAsLong()));
     }
 
     public GatesWanted heard(DecisionDraft draft, DevicesHeard report) {
@@ -189,7 +192,7 @@ public final class DeviceDesk {
                 reserveJournalArea(draft, maps.map().device(device.getNr()), heard.getDevice());
                 var now = maps.map().device(device.getNr());
                 var watch = watch(now);
-                boolean stores = !now.getOut() && watch.generationWrites != writes
+                boolean stores = Availability.isIn(now) && watch.generationWrites != writes
                         && ticks - watch.generationAtTick >= GENERATION_EVERY.dividedBy(tick);
                 if (stores && watch.askedWrites == watch.generationWrites) {
                     watch.askedWrites = writes;
@@ -213,9 +216,10 @@ public final class DeviceDesk {
             return false;
         }
         // The disk may be a drill's original, unless another one backs the journal or an operator has given up all others.
-        var others = maps.map().devices().stream().filter(other -> other.getNr() != device.getNr() && !other.getAbandoned()).toList();
+        var others = maps.map().devices().stream()
+                .filter(other -> other.getNr() != device.getNr() && Removal.of(other) != Removal.ABANDONED).toList();
         if (points.stream().anyMatch(rule::isStale) && !others.isEmpty()
-                && others.stream().noneMatch(other -> !other.getOut() && watch(other).gateVersion > 0)) {
+                && others.stream().noneMatch(other -> Availability.isIn(other) && watch(other).gateVersion > 0)) {
             keepOut(draft, device, "it is from another time than the journal, and no disk that is up to date is in");
             return false;
         }
@@ -224,7 +228,7 @@ public final class DeviceDesk {
 
     private void keepOut(DecisionDraft draft, VolumeDevice device, String why) {
         if (!why.equals(device.getWhyOut())) {
-            putOut(draft, device.toBuilder(), why);
+            putOut(draft, device, why);
         }
     }
 
@@ -248,7 +252,7 @@ public final class DeviceDesk {
         boolean elsewhere = !device.getNodeId().equals(reported.getNodeId())
                 || (device.getOpening() != 0 && !device.getLinkAddress().equals(reported.getLinkAddress()))
                 || Incarnations.areCopies(device.getNodeIncarnation(), reported.getNodeIncarnation());
-        return elsewhere && (!device.getOut() || !nodes.isOut(device) || (reported.getGeneration() < device.getGeneration()
+        return elsewhere && (Availability.isIn(device) || !nodes.isOut(device) || (reported.getGeneration() < device.getGeneration()
                 && state.mounts().values().stream().anyMatch(mount -> mount.nodeId.equals(device.getNodeId())
                         && mount.nodeIncarnation == device.getNodeIncarnation() && works.test(mount.rid))));
     }
@@ -266,22 +270,19 @@ public final class DeviceDesk {
         }
         watch.gateVersion = Math.max(watch.gateVersion, heard.getGateVersion());
         if (!heard.getFailure().isEmpty()) {
-            if (!device.getOut() && !(heard.getStalled() && maps.map().isNeeded(device.getNr()))) {
+            if (Availability.isIn(device) && !(heard.getStalled() && maps.map().isNeeded(device.getNr()))) {
                 failed(draft, device, heard.getFailure());
             }
         } else if (nodes.isExpelled(device.getNodeId())) {
             var why = nodes.reason(device.getNodeId());
             if (!why.equals(device.getWhyOut())) {
-                putOut(draft, device.toBuilder(), why);
+                putOut(draft, device, why);
             }
-        } else if (device.getOut()) {
+        } else if (Availability.isOut(device)) {
             boolean risen = watch.gateVersion >= Math.max(gateVersion, device.getSinceVersion());
             boolean held = ticks < watch.heldUntilTick || faults.isFaulted(device);
             if (risen && (!held || maps.map().isNeeded(device.getNr()))) {
-                // A machine that was taken for dead has only been away.
-                var kept = device.getReplaced() ? device.toBuilder().clearReplaced().clearRemoving() : device.toBuilder();
-                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(kept.setOut(false).clearWhyOut().clearRecoveredAt()
-                        .clearEvicted().clearOutSinceUnixSeconds().setSinceVersion(maps.nextVersion())));
+                maps.change(draft, DeviceTransitions.bringIn(device, maps.nextVersion()));
             }
         } else if (reported.getGeneration() > device.getGeneration()) {
             watch.generationAtTick = ticks;
@@ -300,16 +301,16 @@ public final class DeviceDesk {
         putOut(draft, device.toBuilder().setOpening(reported.getOpening()).setGeneration(reported.getGeneration())
                 .setNodeId(reported.getNodeId()).setNodeIncarnation(reported.getNodeIncarnation()).setHost(reported.getHost())
                 .setLinkAddress(reported.getLinkAddress()).setLinkPort(reported.getLinkPort()).setPath(reported.getPath())
-                .setMedium(reported.getMedium()).setDrive(reported.getDrive()).setUseCount(useCount + 1),
+                .setMedium(reported.getMedium()).setDrive(reported.getDrive()).setUseCount(useCount + 1).build(),
                 oldImage ? "it is older than it was" : faults.isFaulted(device) ? device.getWhyOut() : "its node has just opened it");
         if (oldImage) {
             LOG.warn("{} is an older image of itself, and is written anew once its partners are verified", ChunkIo.describe(device));
             outdated(draft, device.getNr(), _ -> true);
         } else if (heard.getPointsList().stream().anyMatch(JournalPoint::getGivenUp)) {
             // Most of its blocks are sound, so they do not yield to a device that may be as bad or never come back.
-            outdated(draft, device.getNr(), other -> !other.getOut() && !other.getVerifyAll());
+            outdated(draft, device.getNr(), other -> Availability.isIn(other) && !VerificationState.of(other).suspectsAll());
         } else if (heard.getPointsList().stream().anyMatch(JournalPoint::getLabelLost)) {
-            maps.change(draft, ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(maps.map().device(device.getNr()), true)));
+            maps.change(draft, DeviceTransitions.suspect(maps.map().device(device.getNr())));
         }
     }
 
@@ -317,7 +318,7 @@ public final class DeviceDesk {
     private void outdated(DecisionDraft draft, int nr, Predicate<VolumeDevice> isTrusted) {
         maps.markOutdated(draft, nr);
         var map = maps.map();
-        var change = ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(map.device(nr), true));
+        var change = ChunkMapDelta.newBuilder().addDevices(DeviceTransitions.suspect(map.device(nr)));
         for (var chunk : Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream()).toList()) {
             var others = chunk.copies().stream().filter(copy -> copy.device() != nr && isTrusted.test(map.device(copy.device()))).toList();
             chunk.copies().stream().filter(copy -> copy.device() == nr)

@@ -3,6 +3,8 @@ package dev.cairn.quorum.server.replication;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Availability;
+import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Spread;
 import java.time.Duration;
@@ -55,7 +57,7 @@ final class DeviceFaults {
             var series = entry.getValue();
             return device == null || device.getNodeIncarnation() != series.nodeIncarnation
                     || (series.faulted && unixSeconds - series.testedUnixSeconds > TRY_AGAIN_AFTER.toSeconds())
-                    || (!device.getOut() && ++series.soundTicks > recoveryTicks);
+                    || (Availability.isIn(device) && ++series.soundTicks > recoveryTicks);
         });
     }
 
@@ -76,7 +78,7 @@ final class DeviceFaults {
         }
         series.testedUnixSeconds = unixSeconds;
         var map = state.chunks();
-        var out = device.toBuilder().setOut(true).setOutSinceUnixSeconds(series.sinceUnixSeconds).build();
+        var out = DeviceTransitions.outSince(device, series.sinceUnixSeconds);
         var spread = new Spread(map.devices().stream().map(one -> one.getNr() == out.getNr() ? out : one).toList(), map.policy(),
                 unixSeconds);
         // A device whose copies have no other place is better than none.

@@ -11,6 +11,7 @@ import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.Removal;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -63,7 +64,8 @@ final class HealingDesk {
         Extent.of(found.getBlocksList()).forEach(own::include);
         for (var other : report) {
             var source = Copy.of(other.getCopy());
-            if (!device.getRemoving() && source.space() == copy.space() && maps.map().device(source.device()).getRemoving()) {
+            if (Removal.of(device) == Removal.NONE && source.space() == copy.space()
+                    && Removal.of(maps.map().device(source.device())).movesCopies()) {
                 Extent.of(other.getBlocksList()).forEach(own::exclude);
             }
         }

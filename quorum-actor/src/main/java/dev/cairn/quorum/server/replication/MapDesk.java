@@ -13,6 +13,7 @@ import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.DeviceTransitions;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -195,11 +196,15 @@ public final class MapDesk {
         }
     }
 
+    void change(DecisionDraft draft, VolumeDevice next) {
+        change(draft, ChunkMapDelta.newBuilder().addDevices(next));
+    }
+
     /// To be called before blocks become missing on a device that may well have them. See [dev.cairn.replication.map.OverwriteRule].
     void markOutdated(DecisionDraft draft, int deviceNr) {
         var device = map().device(deviceNr);
         if (ChunkMap.isOwned(device) && device.getOutdated() != VolumeDevice.Outdated.NOTICED) {
-            change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setOutdated(VolumeDevice.Outdated.NOTICED)));
+            change(draft, DeviceTransitions.markOutdated(device));
         }
     }
 

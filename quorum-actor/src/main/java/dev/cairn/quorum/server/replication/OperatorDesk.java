@@ -15,10 +15,13 @@ import dev.cairn.quorum.history.JournalPoints;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.map.MapPages;
+import dev.cairn.replication.map.Removal;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.RebuildRoom;
 import dev.cairn.replication.planner.Spread;
@@ -102,11 +105,10 @@ public final class OperatorDesk {
             cancel(devices, nr);
         }
         for (int nr : order.getReplacedList()) {
-            devices.computeIfPresent(nr, (_, device) -> !device.getOut() || device.getRemoving() ? device
-                    : lost(device).toBuilder().setRemoving(true).setReplaced(true).build());
+            devices.computeIfPresent(nr, (_, device) -> DeviceTransitions.replaceMachine(device, maps.nextVersion()));
         }
         for (int nr : order.getScrubbedList()) {
-            devices.computeIfPresent(nr, (_, device) -> device.toBuilder().clearUnscrubbed().build());
+            devices.computeIfPresent(nr, (_, device) -> DeviceTransitions.beginScrub(device));
         }
         if (order.getReplacedCount() > 0) {
             requireOtherCopies(devices);
@@ -191,7 +193,7 @@ public final class OperatorDesk {
             throw new Refusal(why.get() + "; choose one of those, or add disks with 'cairn device add PATH DIR'");
         }
         boolean removesWorking = order.getRemoveList().stream().map(map::device)
-                .anyMatch(device -> device != null && !device.getOut() && !device.getRemoving());
+                .anyMatch(device -> device != null && Availability.isIn(device) && Removal.of(device) == Removal.NONE);
         if (why.isPresent() && removesWorking && (!order.getForce() || after.usableDrives() < code.k())) {
             throw new Refusal("after this removal, " + why.get()
                     + "; first add a disk with 'cairn device add PATH DIR', or convert the data with 'cairn copies --data FORM DIR'");
@@ -241,20 +243,13 @@ public final class OperatorDesk {
             throw new Refusal("the device %s has no UUID, no node or no room".formatted(device.getPath()));
         }
         // A new device most likely replaces those that are out, so their rebuild does not wait any longer.
-        devices.replaceAll((_, other) -> other.getOut() && other.getOpening() != 0 ? lost(other) : other);
+        devices.replaceAll((_, other) -> other.getOpening() != 0 ? DeviceTransitions.declareLost(other, maps.nextVersion()) : other);
         int nr = Math.max(maps.map().nextDeviceNr(), devices.lastKey() + 1);
-        devices.put(nr, device.toBuilder().setNr(nr).setOut(true).clearRemoving().clearAbandoned().clearLostInVersion().clearOpening()
-                .setWhyOut("it has just been added").setOutSinceUnixSeconds(unixSeconds.getAsLong()).setSinceVersion(maps.nextVersion())
-                .build());
+        devices.put(nr, DeviceTransitions.add(device, nr, maps.nextVersion(), unixSeconds.getAsLong()));
     }
 
     private static Refusal unknown(int nr) {
         return new Refusal("the volume has no device %d; 'cairn device list DIR' shows its devices".formatted(nr));
-    }
-
-    private VolumeDevice lost(VolumeDevice device) {
-        return device.getLostInVersion() > device.getSinceVersion() ? device
-                : device.toBuilder().setLostInVersion(maps.nextVersion()).build();
     }
 
     private void remove(Map<Integer, VolumeDevice> devices, int nr, boolean force) throws Refusal {
@@ -263,9 +258,7 @@ public final class OperatorDesk {
             throw unknown(nr);
         }
         if (device != null) {
-            var removed = (device.getOut() ? lost(device) : device).toBuilder().setRemoving(true).clearReplaced()
-                    .setEvicted(device.getOut()).setForced(force || (device.getRemoving() && device.getForced()));
-            devices.put(nr, removed.setAbandoned(device.getAbandoned() || (force && device.getOut())).build());
+            devices.put(nr, DeviceTransitions.remove(device, force, maps.nextVersion()));
         }
     }
 
@@ -274,7 +267,7 @@ public final class OperatorDesk {
         if (device == null) {
             throw unknown(nr);
         }
-        devices.put(nr, device.toBuilder().clearRemoving().clearAbandoned().clearEvicted().clearForced().clearReplaced().build());
+        devices.put(nr, DeviceTransitions.cancelRemoval(device));
     }
 
     /// The planner never takes a move back, so a copy that stayed marked as leaving would move away, and later back.
@@ -320,18 +313,18 @@ public final class OperatorDesk {
         if (!removed.isEmpty() && spread.usableDrives() == 0) {
             throw new Refusal("no working device would be left; add one first, with 'cairn device add PATH DIR'");
         }
-        if (!order.getForce() && removed.stream().anyMatch(VolumeDevice::getOut)) {
+        if (!order.getForce() && removed.stream().anyMatch(Availability::isOut)) {
             requireOtherCopies(devices);
         }
-        if (!order.getForce() && removed.stream().anyMatch(device -> !device.getOut())) {
+        if (!order.getForce() && removed.stream().anyMatch(Availability::isIn)) {
             requireWorkingDomains(spread);
         }
         long shortfallBytes = protection.shortfallBytes(map, spread);
         var before = Spread.effective(map.policy());
         var after = Spread.effective(policy);
         boolean endsMachine = removed.stream().anyMatch(device -> devices.values().stream()
-                .allMatch(other -> other.getRemoving() || !other.getNodeId().equals(device.getNodeId())));
-        boolean needsRoom = endsMachine || removed.stream().anyMatch(device -> !device.getOut()) || after.getDataK() != before.getDataK()
+                .allMatch(other -> Removal.of(other).movesCopies() || !other.getNodeId().equals(device.getNodeId())));
+        boolean needsRoom = endsMachine || removed.stream().anyMatch(Availability::isIn) || after.getDataK() != before.getDataK()
                 || after.getDataCopies() > before.getDataCopies() || after.getMetadataCopies() > before.getMetadataCopies();
         if (shortfallBytes > 0 && needsRoom && !order.getForce()) {
             // Mounts may hold the blocks of deleted files. The node repeats the order while the figure in this text falls.
@@ -365,7 +358,8 @@ public final class OperatorDesk {
         long bytes = 0;
         for (var space : Role.values()) {
             for (var chunk : map.chunks(space)) {
-                var rest = chunk.copies().stream().filter(copy -> map.isIn(copy) || !devices.get(copy.device()).getRemoving()).toList();
+                var rest = chunk.copies().stream()
+                        .filter(copy -> map.isIn(copy) || Removal.of(devices.get(copy.device())) == Removal.NONE).toList();
                 List<Extent> last = rest.size() == chunk.copies().size() ? List.of()
                         : map.heldByAny(rest, chunk.blocks()).outside(chunk.blocks());
                 bytes += last.stream().mapToLong(blocks -> blocks.count() - state.pools().freeBlocks(space, blocks)).sum()

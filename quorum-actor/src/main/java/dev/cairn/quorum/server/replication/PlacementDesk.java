@@ -1,11 +1,12 @@
 package dev.cairn.quorum.server.replication;
 
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.DeviceTransitions;
+import dev.cairn.replication.map.Removal;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.PlanningPass;
 import dev.cairn.replication.planner.Spread;
@@ -67,8 +68,8 @@ public final class PlacementDesk {
         var spread = new Spread(List.of(), map.policy(), unixSeconds.getAsLong());
         var situation = new ArrayList<Object>(List.of(map.policy()));
         for (var device : map.devices()) {
-            situation.add(List.of(device.getNr(), device.getSinceVersion(), device.getEndByte(), device.getRemoving(),
-                    device.getReplaced(), device.getAbandoned(), spread.isLost(device)));
+            situation.add(List.of(device.getNr(), device.getSinceVersion(), device.getEndByte(), Removal.of(device),
+                    spread.isLost(device)));
         }
         return situation;
     }
@@ -78,7 +79,7 @@ public final class PlacementDesk {
         var map = maps.map();
         for (var device : List.copyOf(map.devices())) {
             if (device.getJournalBytes() > 0 && !device.getJournalReady() && !map.hasCopyInJournalArea(device.getNr())) {
-                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setJournalReady(true)));
+                maps.change(draft, DeviceTransitions.openJournalArea(device));
             }
         }
     }

@@ -2,9 +2,9 @@ package dev.cairn.quorum.server.replication;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.proto.CopiesReport;
-import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.planner.MissingSums;
@@ -84,7 +84,7 @@ final class ProtectionDesk {
         var situation = placement.situation();
         // Without a change of the map only the blocks in use change, and those matter only where a copy is behind or out.
         boolean same = map.version() == countedVersion && map.missing().isEmpty() && !counted.getDevices(0).hasUsedBytes()
-                && map.hasOwnedDevices() && map.devices().stream().noneMatch(VolumeDevice::getOut);
+                && map.hasOwnedDevices() && map.devices().stream().noneMatch(Availability::isOut);
         boolean due = !same && ticksSinceCount >= restTicks;
         // A copy that begins to miss blocks lowers what the volume survives, which must not wait for the next count.
         boolean weakened = counted.getUnderprotectedBytes() == 0 && !countedMissing.containsAll(map.missing().keySet());

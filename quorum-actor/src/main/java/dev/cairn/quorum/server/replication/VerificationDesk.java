@@ -6,8 +6,10 @@ import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.Chunk;
-import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.replication.map.DeviceTransitions;
+import dev.cairn.replication.map.VerificationState;
 import dev.cairn.replication.planner.DropRule;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -49,11 +51,7 @@ final class VerificationDesk {
         for (var pass : follow.getVerifiedList()) {
             var device = maps.map().device(pass.getDevice());
             if (device != null && pass.getVersion() != 0 && pass.getVersion() == device.getVerifyVersion()) {
-                var next = ChunkMap.unverified(device, false);
-                if (!pass.getIncomplete() && !device.getVerifyAgain()) {
-                    next.setVerified(true).setUnscrubbed(device.getUnscrubbed() && !device.getVerifyAll()).clearVerifyAll();
-                }
-                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(next));
+                maps.change(draft, DeviceTransitions.endPass(device, !pass.getIncomplete()));
             }
         }
     }
@@ -75,8 +73,9 @@ final class VerificationDesk {
     /// To be called for a chunk whose leaving copies go. What they have not waited for is verified afterwards.
     void dropping(DecisionDraft draft, Chunk chunk) {
         chunk.staying().stream().map(copy -> maps.map().device(copy.device()))
-                .filter(device -> !device.getOut() && !device.getVerified() && !device.getVerifyAll())
-                .forEach(device -> maps.change(draft, ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(device, true))));
+                .filter(Availability::isIn)
+                .filter(device -> VerificationState.of(device) != VerificationState.VERIFIED && !VerificationState.of(device).suspectsAll())
+                .forEach(device -> maps.change(draft, DeviceTransitions.suspect(device)));
     }
 
     void tick(DecisionDraft draft) {
@@ -88,21 +87,22 @@ final class VerificationDesk {
         if (isPossible() && !map.chunksWithLeavingCopies().isEmpty()) {
             map.chunksWithLeavingCopies().stream().map(dropRule()::unverified).forEach(awaiting::addAll);
         }
-        map.devices().stream().filter(device -> device.getVerifyAll() && isPossible()).forEach(device -> awaiting.add(device.getNr()));
+        map.devices().stream().filter(device -> VerificationState.of(device).suspectsAll() && isPossible())
+                .forEach(device -> awaiting.add(device.getNr()));
         // Repair comes first, and a pass beside it would make the disks seek.
         boolean mayBegin = !awaiting.isEmpty() && !copies.hasWork();
         var change = ChunkMapDelta.newBuilder();
         for (var device : map.devices()) {
-            boolean asked = device.getVerifyVersion() != 0;
-            if ((asked || device.getVerified()) && mayBeSkipped(device)) {
-                change.addDevices(ChunkMap.unverified(device, false));
+            boolean asked = VerificationState.of(device).isRunning();
+            if (VerificationState.of(device).hasBegun() && mayBeSkipped(device)) {
+                change.addDevices(DeviceTransitions.resetVerification(device));
             } else if (!awaits(device.getNr())) {
                 if (asked) {
-                    change.addDevices(ChunkMap.unverified(device, false));
+                    change.addDevices(DeviceTransitions.resetVerification(device));
                 }
-            } else if (!device.getOut() && (asked || (mayBegin && copies.hasFilled(device.getNr())))) {
+            } else if (Availability.isIn(device) && (asked || (mayBegin && copies.hasFilled(device.getNr())))) {
                 verifier(device).filter(node -> !node.equals(device.getVerifier())).ifPresent(node -> change.addDevices(
-                        device.toBuilder().setVerifier(node).setVerifyVersion(asked ? device.getVerifyVersion() : maps.nextVersion())));
+                        DeviceTransitions.assignPass(device, node, maps.nextVersion())));
             }
         }
         if (change.getDevicesCount() > 0) {
@@ -113,9 +113,9 @@ final class VerificationDesk {
     /// Asks for the passes that jobs for an outdated device have put off. A pass that is pending may still withhold further jobs, and
     /// each new request would withhold them again.
     private void requestDeferred(DecisionDraft draft) {
-        var deferred = maps.map().devices().stream().filter(device -> device.getVerifyAgain() && device.getVerifyVersion() == 0)
-                .map(device -> ChunkMap.unverified(device, true).build()).toList();
-        boolean pending = maps.map().devices().stream().anyMatch(device -> device.getVerifyAll() && !device.getOut());
+        var deferred = maps.map().devices().stream().filter(VerificationState::hasDeferredPass).map(DeviceTransitions::suspect).toList();
+        boolean pending = maps.map().devices().stream()
+                .anyMatch(device -> VerificationState.of(device).suspectsAll() && Availability.isIn(device));
         if (!deferred.isEmpty() && !pending && !copies.hasWork()) {
             maps.change(draft, ChunkMapDelta.newBuilder().addAllDevices(deferred));
         }
@@ -127,32 +127,33 @@ final class VerificationDesk {
         var map = maps.map();
         if (device.getOutdated() != VolumeDevice.Outdated.CURRENT
                 && (!isPossible() || map.missing().keySet().stream().noneMatch(copy -> copy.device() == device.getNr()))) {
-            maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().clearOutdated()));
-        } else if (device.getOutdated() == VolumeDevice.Outdated.NOTICED && !device.getOut()) {
-            verifyPartners(draft, device.toBuilder().setOutdated(VolumeDevice.Outdated.VERIFYING).build(), _ -> true);
-        } else if (device.getVerifyAll() && device.getVerifyVersion() != 0 && staysOut(device)) {
+            maps.change(draft, DeviceTransitions.markCurrent(device));
+        } else if (device.getOutdated() == VolumeDevice.Outdated.NOTICED && Availability.isIn(device)) {
+            verifyPartners(draft, DeviceTransitions.awaitPartners(device), _ -> true);
+        } else if (VerificationState.of(device) == VerificationState.VERIFYING_ALL && staysOut(device)) {
             verifyPartners(draft, device, Chunk::hasFragments);
         }
     }
 
     private void verifyPartners(DecisionDraft draft, VolumeDevice device, Predicate<Chunk> which) {
         var map = maps.map();
-        var change = ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(device, true));
+        var change = ChunkMapDelta.newBuilder().addDevices(DeviceTransitions.suspect(device));
         Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream()).filter(chunk -> chunk.isOn(device.getNr())).filter(which)
                 .flatMapToInt(Chunk::deviceNumbers).filter(nr -> nr != device.getNr()).distinct()
-                .forEach(nr -> change.addDevices(ChunkMap.unverified(map.device(nr), true)));
+                .forEach(nr -> change.addDevices(DeviceTransitions.suspect(map.device(nr))));
         maps.change(draft, change);
     }
 
     private boolean staysOut(VolumeDevice device) {
-        return maps.map().hasParity() && device.getOut()
+        return maps.map().hasParity() && Availability.isOut(device)
                 && unixSeconds.getAsLong() - device.getOutSinceUnixSeconds() >= SKIPPED_AFTER_SECONDS;
     }
 
     /// One device's pass reads all fragments of a chunk, and goes on without a device that stays out.
     private boolean mayBeSkipped(VolumeDevice device) {
         return staysOut(device)
-                && maps.map().devices().stream().anyMatch(other -> other.getNr() != device.getNr() && other.getVerifyVersion() != 0);
+                && maps.map().devices().stream()
+                        .anyMatch(other -> other.getNr() != device.getNr() && VerificationState.of(other).isRunning());
     }
 
     /// The device's own node if that can, or else the one that has begun.

@@ -14,6 +14,7 @@ import dev.cairn.proto.ManageCopies;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.map.Losses;
 import dev.cairn.replication.planner.Placement;
 import java.util.List;
@@ -79,7 +80,7 @@ class FragmentRepairTest {
         foundBad(all.subList(0, 2), USED, false);
         volume.setOut(all.get(2).device(), true);
         all.forEach(copy -> volume.maps.change(volume.draft,
-                ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(volume.map.device(copy.device()), true))));
+                ChunkMapDelta.newBuilder().addDevices(DeviceTransitions.suspect(volume.map.device(copy.device())))));
         volume.plan();
         assertThat(volume.runJob()).isFalse();
         assertThat(volume.map.devices()).filteredOn(device -> !device.getOut()).allMatch(device -> device.getVerifyVersion() != 0);
