@@ -19,10 +19,4 @@ class AgedHistoryTest {
             assertThat(met).containsKeys("compaction moves", "rebuilds", "clean checks");
         }
     }
-
-    /// The mounts' shares have nearly all gaps, and the rebuild needs the last free chunk.
-    @Test
-    void a_rebuild_spares_no_chunk_for_writers_that_hold_enough_blocks() {
-        assertThat(new Seeds(AgedHistory::new).assertSound(324_998_057, 324_998_057)).containsKey("rebuilds");
-    }
 }

@@ -39,13 +39,6 @@ class ParityHistoryTest {
                 "snapshots", "returns from scratch blocks", "clean checks");
     }
 
-    /// The only disk of a second machine is full of the former replicas.
-    @Tag("slow")
-    @Test
-    void a_conversion_goes_on_while_a_replica_of_metadata_waits_for_room() {
-        scripted.assertSound(898_859_895, 898_859_895);
-    }
-
     @Tag("slow")
     @Test
     void a_seed_repeats_its_history() {

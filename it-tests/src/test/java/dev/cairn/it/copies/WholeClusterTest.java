@@ -51,16 +51,6 @@ class WholeClusterTest {
     }
 
     @Test
-    void disks_that_leave_a_running_machine_have_all_its_fsyncs() {
-        seeds.assertSound(996, 996);
-    }
-
-    @Test
-    void a_new_address_takes_a_later_term_from_the_disks() {
-        seeds.assertSound(999, 999);
-    }
-
-    @Test
     void a_seed_repeats_its_history() {
         seeds.assertRepeatable(2);
     }

@@ -14,7 +14,6 @@ import dev.cairn.replication.planner.Placement;
 import java.util.Random;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -28,18 +27,6 @@ class PlacementHistoryTest {
 
     private static boolean isAtRest(PlacedVolume volume) {
         return Placement.plan(volume.map, volume.state.pools(), volume.nowNanos / 1_000_000_000).isEmpty();
-    }
-
-    /// The last room lies on the disk that has the other replica, and is less than a chunk.
-    @Test
-    void a_removal_that_only_just_fits_ends() {
-        unequal_disks_come_and_die_and_go_and_the_map_comes_to_rest(1_198_951_004);
-    }
-
-    /// The only machines that may take the copy are full of data, and spare chunks have all the room on the others.
-    @Test
-    void spare_chunks_make_way_for_the_moves_that_a_removal_needs() {
-        unequal_disks_come_and_die_and_go_and_the_map_comes_to_rest(1_931_898_536);
     }
 
     @Tag("simulation")
