@@ -5,6 +5,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -49,7 +50,7 @@ final class BlockStorage {
 
     private record Ended(Transfer transfer, Throwable failureOrNull) implements Command {}
 
-    private enum Timer implements Command { DEADLINES, FENCES }
+    private enum Timer implements Command { DEADLINES, FENCES, THROTTLE }
 
     /// What the actor shows to other threads, so that a look at a device's health needs no message.
     static final class Status {
@@ -74,6 +75,7 @@ final class BlockStorage {
     private final Status status;
     private final Executor deviceThreads;
     private boolean closing;
+    private boolean resumeIsScheduled;
 
     private BlockStorage(ActorRef<Command> self, TimerScheduler<Command> timers, DeviceQueue queue, Discards discards,
             Function<DeviceUser, BlockDevice> media, Status status, Executor deviceThreads) {
@@ -134,14 +136,25 @@ final class BlockStorage {
                 }
             }
             case Timer.FENCES -> reportFences();
+            case Timer.THROTTLE -> {
+                resumeIsScheduled = false;
+                queue.resume(System.nanoTime());
+            }
+        }
+        if (queue.isThrottling() && !resumeIsScheduled) {
+            resumeIsScheduled = true;
+            // Pekko's timers tick only every 50 ms, for which the disk would lie idle.
+            CompletableFuture.delayedExecutor(Throttle.ANTICIPATION_NANOS, TimeUnit.NANOSECONDS, deviceThreads)
+                    .execute(() -> self.tell(Timer.THROTTLE));
         }
         status.oldest = queue.oldest();
         status.progress = queue.progress();
     }
 
-    /// A write ends in the page cache, so it says nothing about the disk.
+    /// A write ends in the page cache, and background work waits for the throttle, so they say nothing about the disk.
     private void noteLatency(Transfer ended) {
-        if (ended.call().operation() instanceof DeviceOperation.Read || ended.call().operation().flushes()) {
+        var operation = ended.call().operation();
+        if ((operation instanceof DeviceOperation.Read && !operation.priority().yieldsTo(IoPriority.STREAM)) || operation.flushes()) {
             long mean = status.latencyNanos;
             status.latencyNanos = mean + (System.nanoTime() - ended.sinceNanos - mean) / (mean == 0 ? 1 : LATENCY_CALLS);
         }

@@ -175,6 +175,17 @@ final class DeviceQueue {
         return calls().anyMatch(timed) || hasWaiting();
     }
 
+    /// Whether the owner has to call [#resume] after [Throttle#ANTICIPATION_NANOS].
+    boolean isThrottling() {
+        return hasWaiting() && scheduler.throttles();
+    }
+
+    /// Starts the calls that the throttle has released meanwhile.
+    void resume(long nowNanos) {
+        eventNanos = nowNanos;
+        startWhatFits();
+    }
+
     boolean hasWaiting() {
         return !waiting.isEmpty();
     }

@@ -7,10 +7,23 @@ import org.jspecify.annotations.NullMarked;
 public enum IoPriority {
     /// Small transfers, metadata and the journal.
     INTERACTIVE,
-    /// Large transfers of programs, and urgent rebuilds.
+    /// Repair that an operator has put before programs.
+    URGENT,
+    /// Large transfers of programs, and the repair of blocks that one more failure would destroy.
     STREAM,
-    /// Scrubs, and copy jobs that yield to programs.
+    /// Other copy jobs, verifications, and the compaction that they wait for.
+    REPAIR,
+    /// Scrubs, and compaction ahead of need.
     BACKGROUND;
+
+    /// Whether the [Throttle] limits this class while the other one has work.
+    boolean yieldsTo(IoPriority other) {
+        return switch (this) {
+            case INTERACTIVE, URGENT -> false;
+            case STREAM -> other == URGENT;
+            case REPAIR, BACKGROUND -> other.compareTo(this) < 0;
+        };
+    }
 
     /// @param bytes of the whole transfer, before it is split into fragments
     public static IoPriority of(long bytes) {

@@ -2,13 +2,15 @@ package dev.cairn.block;
 
 import dev.cairn.block.DeviceQueue.Entry;
 import java.util.Collection;
+import java.util.EnumSet;
 import java.util.HashSet;
 import java.util.Set;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
 /// Chooses the next call of a [DeviceQueue]. Nothing overtakes within a disk's cache or a TCP connection, so streams get only a *window*
-/// there: what the path moves in the target delay. `docs/design/queues.md` has the reasons. No clock, no I/O.
+/// there: what the path moves in the target delay. The [Throttle] divides the path among the classes.
+/// `docs/design/queues.md` has the reasons. No clock, no I/O.
 ///
 /// A write to a local disk ends in the page cache. So one window of writes collects there while a write-back takes the previous one to
 /// the medium. A flush of a mount may serve as that write-back.
@@ -22,14 +24,12 @@ final class IoScheduler {
     private static final long SEEK_BYTES = TRACK_BYTES / 2;
     /// A flush takes up to two turns of a hard disk, a sixth of the target delay. A slower one lengthens the delay in proportion.
     private static final int DELAY_PER_FLUSH = 6;
-    /// Background work keeps a fifth of a busy disk.
-    private static final int STREAM_BYTES_PER_BACKGROUND_BYTE = 4;
     /// For streams, and again for background work. A quarter of the threads stays free for interactive calls.
     private static final int CALLS_MAX = DeviceQueue.RUNNING_MAX * 3 / 8;
     /// No hard disk reads 1 GB/s, so a quicker read has come from the page cache, or from a device that needs no short queue.
     private static final long CACHED_BYTES_PER_NANO = 1;
 
-    /// The running calls of one priority.
+    /// The running calls of streams, or of all background work.
     private static final class InFlight {
         int calls;
         /// Without writes into the page cache.
@@ -39,12 +39,15 @@ final class IoScheduler {
     /// Writes in the page cache.
     private static final class Dirty {
         final Set<Long> tracks = new HashSet<>();
+        /// Without small writes, which occupy the disk only through their flushes.
+        final Set<IoPriority> classes = EnumSet.noneOf(IoPriority.class);
         long costBytes;
-        boolean hasStream;
 
         void add(DeviceOperation.Write write) {
             costBytes += tracks.add(write.byteOffset() / TRACK_BYTES) ? Math.max(SEEK_BYTES, write.bytes()) : write.bytes();
-            hasStream |= write.priority() == IoPriority.STREAM;
+            if (write.priority() != IoPriority.INTERACTIVE) {
+                classes.add(write.priority());
+            }
         }
     }
 
@@ -56,6 +59,7 @@ final class IoScheduler {
     private final InFlight streams = new InFlight();
     private final InFlight background = new InFlight();
     private final Elevator elevator = new Elevator();
+    private final Throttle throttle;
     private Dirty dirty = new Dirty();
     private @Nullable WriteBack writeBack;
     /// Of the large reads that have run since the last write-back began.
@@ -64,11 +68,11 @@ final class IoScheduler {
     /// A running flush of a single seek on an idle disk. Its time is the fixed cost of a flush.
     private @Nullable Entry probe;
     private long delayNanos = Throughput.TARGET_DELAY_NANOS;
-    /// What background work may move while streams use the device.
-    private long creditBytes;
+    private boolean throttles;
 
     IoScheduler(boolean isLocal) {
         this.isLocal = isLocal;
+        throttle = new Throttle(isLocal, throughput);
     }
 
     /// Null if no call may start.
@@ -76,9 +80,9 @@ final class IoScheduler {
     /// @param waiting the oldest first
     @Nullable Entry next(Collection<Entry> waiting, long nowNanos) {
         boolean flushWaits = false;
-        boolean streamWaits = false;
+        var pending = classesInWriteBack();
         for (var entry : waiting) {
-            streamWaits |= entry.call().operation().priority() == IoPriority.STREAM;
+            pending.add(entry.call().operation().priority());
             if (entry.call().operation().flushes()) {
                 // Two passes over different pages would make the disk seek between them.
                 if (writeBack == null || (dirty.costBytes == 0 && writeBack.entry.call().operation().flushes())) {
@@ -87,15 +91,22 @@ final class IoScheduler {
                 flushWaits = true;
             }
         }
-        boolean backgroundYields = creditBytes <= 0 && (streamWaits || streamsWork());
+        throttles = false;
         for (var entry : waiting) {
             var operation = entry.call().operation();
-            if (!operation.flushes() && !(backgroundYields && operation.priority() == IoPriority.BACKGROUND)
-                    && mayStart(operation, flushWaits, nowNanos)) {
-                return isLocal && Elevator.sorts(operation) ? elevator.next(entry, waiting, nowNanos) : entry;
+            if (!operation.flushes() && mayStart(operation, flushWaits, nowNanos)) {
+                if (!throttle.holds(entry, pending, nowNanos)) {
+                    return isLocal && Elevator.sorts(operation) ? elevator.next(entry, waiting, nowNanos) : entry;
+                }
+                throttles = true;
             }
         }
         return null;
+    }
+
+    /// Whether [#next] has passed over a call that only the [Throttle] holds.
+    boolean throttles() {
+        return throttles;
     }
 
     private boolean mayStart(DeviceOperation operation, boolean flushWaits, long nowNanos) {
@@ -120,8 +131,12 @@ final class IoScheduler {
         return inFlight.calls < 2 || inFlight.bytes + operation.bytes() <= (isLocal ? halfWindowBytes() : windowBytes());
     }
 
-    private boolean streamsWork() {
-        return streams.calls > 0 || (writeBack != null && writeBack.writes.hasStream) || (dirty.hasStream && isWriteBackDue());
+    private Set<IoPriority> classesInWriteBack() {
+        var classes = writeBack == null ? EnumSet.noneOf(IoPriority.class) : EnumSet.copyOf(writeBack.writes.classes);
+        if (isWriteBackDue()) {
+            classes.addAll(dirty.classes);
+        }
+        return classes;
     }
 
     private boolean isCached(DeviceOperation operation) {
@@ -155,11 +170,7 @@ final class IoScheduler {
 
     void started(Entry entry, long nowNanos) {
         var operation = entry.call().operation();
-        if (operation.priority() == IoPriority.STREAM) {
-            creditBytes = Math.min(windowBytes(), creditBytes + operation.bytes() / STREAM_BYTES_PER_BACKGROUND_BYTE);
-        } else if (operation.priority() == IoPriority.BACKGROUND && creditBytes > 0) {
-            creditBytes -= operation.bytes();
-        }
+        throttle.started(operation);
         if (operation.priority() != IoPriority.INTERACTIVE) {
             inFlight(operation).calls++;
             if (!isCached(operation)) {
@@ -172,7 +183,7 @@ final class IoScheduler {
             dirty.add(write);
         }
         if (emptiesCache(operation)) {
-            if (flushes++ == 0 && dirty.costBytes == SEEK_BYTES && !dirty.hasStream && streams.calls + background.calls == 0) {
+            if (flushes++ == 0 && dirty.costBytes == SEEK_BYTES && dirty.classes.isEmpty() && streams.calls + background.calls == 0) {
                 probe = entry;
             }
             if (writeBack == null && isWriteBackDue()) {
@@ -186,11 +197,12 @@ final class IoScheduler {
 
     void ended(Entry entry, long tookNanos, long nowNanos) {
         var operation = entry.call().operation();
+        throttle.ended(operation, tookNanos, nowNanos);
         if (operation.priority() != IoPriority.INTERACTIVE) {
             inFlight(operation).calls--;
             if (!isCached(operation)) {
                 inFlight(operation).bytes -= operation.bytes();
-                if (isLocal && operation.bytes() > tookNanos * CACHED_BYTES_PER_NANO) {
+                if (Throttle.isSmallMaintenance(operation) || (isLocal && operation.bytes() > tookNanos * CACHED_BYTES_PER_NANO)) {
                     throughput.cancelled();
                     readBytes -= operation.bytes();
                 } else {

@@ -211,8 +211,8 @@ public final class DeviceService implements LinkService {
         }
         var priority = switch (asked.getPriority()) {
             case INTERACTIVE -> IoPriority.INTERACTIVE;
-            case STREAM -> IoPriority.STREAM;
-            case BACKGROUND -> IoPriority.BACKGROUND;
+            case STREAM -> asked.getRepairs() ? IoPriority.URGENT : IoPriority.STREAM;
+            case BACKGROUND -> asked.getRepairs() ? IoPriority.REPAIR : IoPriority.BACKGROUND;
             case BY_SIZE, UNRECOGNIZED -> asked.hasRead() ? IoPriority.ofRead(bytes, asked.getRead().getUncached()) : IoPriority.of(bytes);
         };
         var operation = switch (asked.getBodyCase()) {

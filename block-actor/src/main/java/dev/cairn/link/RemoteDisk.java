@@ -7,6 +7,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceLayer;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
+import dev.cairn.block.IoPriority;
 import dev.cairn.proto.DeviceReply;
 import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.FlushDevice;
@@ -84,9 +85,9 @@ public final class RemoteDisk extends DeviceLayer {
         int bytes = (int) Math.min(Frame.BULK_MAX, operation.bytes() - at);
         var request = DeviceRequest.newBuilder().setMapVersion(mapVersion).setPriority(switch (operation.priority()) {
             case INTERACTIVE -> DeviceRequest.Priority.INTERACTIVE;
-            case STREAM -> DeviceRequest.Priority.STREAM;
-            case BACKGROUND -> DeviceRequest.Priority.BACKGROUND;
-        });
+            case URGENT, STREAM -> DeviceRequest.Priority.STREAM;
+            case REPAIR, BACKGROUND -> DeviceRequest.Priority.BACKGROUND;
+        }).setRepairs(operation.priority() == IoPriority.URGENT || operation.priority() == IoPriority.REPAIR);
         var none = MemorySegment.NULL;
         return switch (operation) {
             case DeviceOperation.Read read -> new Piece(request.setRead(ReadBytes.newBuilder().setByteOffset(read.byteOffset() + at)

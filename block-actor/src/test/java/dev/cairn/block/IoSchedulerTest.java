@@ -2,7 +2,9 @@ package dev.cairn.block;
 
 import static dev.cairn.block.IoPriority.BACKGROUND;
 import static dev.cairn.block.IoPriority.INTERACTIVE;
+import static dev.cairn.block.IoPriority.REPAIR;
 import static dev.cairn.block.IoPriority.STREAM;
+import static dev.cairn.block.IoPriority.URGENT;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.lang.foreign.MemorySegment;
@@ -34,6 +36,7 @@ class IoSchedulerTest {
     private final Set<Long> dirtyTracks = new HashSet<>();
     private DeviceQueue queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
     private boolean isLink;
+    private boolean resumeIsScheduled;
     private boolean readsOvertake;
     private long readsUntilNanos;
     private long overtakingNanos;
@@ -174,6 +177,13 @@ class IoSchedulerTest {
             var event = events.remove();
             nowNanos = event.atNanos;
             event.action.run();
+            if (queue.isThrottling() && !resumeIsScheduled) {
+                resumeIsScheduled = true;
+                at(nowNanos + Throttle.ANTICIPATION_NANOS, () -> {
+                    resumeIsScheduled = false;
+                    queue.resume(nowNanos);
+                });
+            }
         }
     }
 
@@ -253,6 +263,65 @@ class IoSchedulerTest {
         measure();
         assertThat(background.shareOfDevice()).isBetween(0.15, 0.25);
         assertThat(stream.shareOfDevice()).isGreaterThan(0.7);
+        assertThat(reads.longestMillis).isLessThan(200);
+    }
+
+    /// As a copy job or a sweep does, it has only two calls under way, far from the programs' blocks.
+    private Program job(IoPriority priority, boolean reads) {
+        return new Program(2, MILLISECOND, nr -> reads ? new DeviceOperation.Read(1L << 60, MEMORY, true, priority)
+                : new DeviceOperation.Write((1L << 60) + nr * MEMORY.byteSize(), MEMORY, false, priority));
+    }
+
+    private Program scatteredReads(IoPriority priority) {
+        return new Program(1, MILLISECOND, _ -> new DeviceOperation.Read(random.nextLong(1L << 59), BLOCK, true, priority));
+    }
+
+    @RepeatedTest(SEEDS)
+    void a_light_program_costs_repair_only_the_time_of_its_own_calls() {
+        var repair = job(REPAIR, random.nextBoolean());
+        measure();
+        double alone = repair.shareOfDevice();
+        smallReads();
+        fsyncs(1, 2000);
+        measure();
+        assertThat(repair.shareOfDevice()).as("eight seeks a second take 64 ms").isGreaterThan(0.87 * alone);
+    }
+
+    @RepeatedTest(SEEDS)
+    void a_program_that_makes_one_small_call_after_another_keeps_most_of_its_disk(RepetitionInfo run) {
+        var program = scatteredReads(INTERACTIVE);
+        measure();
+        long aloneBytes = program.bytes;
+        if (run.getCurrentRepetition() % 3 == 0) {
+            scatteredReads(BACKGROUND);
+        } else {
+            job(REPAIR, run.getCurrentRepetition() % 3 == 1);
+        }
+        measure();
+        assertThat((double) program.bytes / (double) aloneBytes).isBetween(0.7, 0.92);
+    }
+
+    @RepeatedTest(SEEDS)
+    void a_scrub_yields_to_repair() {
+        seekNanos = 0;
+        var repair = job(REPAIR, random.nextBoolean());
+        var scrub = job(BACKGROUND, true);
+        measure();
+        assertThat(repair.shareOfDevice()).isGreaterThan(0.7);
+        assertThat(scrub.shareOfDevice()).isBetween(0.15, 0.25);
+    }
+
+    @RepeatedTest(SEEDS)
+    void streams_yield_to_urgent_repair_on_disks_and_links_and_small_calls_do_not(RepetitionInfo run) {
+        isLink = run.getCurrentRepetition() % 2 == 0;
+        queue = new DeviceQueue("path", 4096, DeviceGate.REMOTE_BYTES_MAX, !isLink);
+        seekNanos = 0;
+        var repair = job(URGENT, random.nextBoolean());
+        var stream = job(STREAM, random.nextBoolean());
+        var reads = smallReads();
+        measure();
+        assertThat(repair.shareOfDevice()).isGreaterThan(0.7);
+        assertThat(stream.shareOfDevice()).isBetween(0.15, 0.25);
         assertThat(reads.longestMillis).isLessThan(200);
     }
 

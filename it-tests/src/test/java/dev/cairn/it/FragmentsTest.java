@@ -161,7 +161,7 @@ class FragmentsTest {
 
     private CopyJobEnded fill(List<Copy> targets) {
         var ended = CopyWorker.run(io, CopyJob.newBuilder().setTarget(ChunkMap.message(targets.getFirst(), List.of(BLOCKS)))
-                .addAllAlso(Copy.messages(targets.subList(1, targets.size()))).setVerifiedLater(true).build(), 0, _ -> {});
+                .addAllAlso(Copy.messages(targets.subList(1, targets.size()))).setVerifiedLater(true).build(), 0);
         targets.forEach(copy -> change(ChunkMapDelta.newBuilder().addCleared(ChunkMap.message(copy, Extent.of(ended.getCopiedList())))));
         return ended;
     }

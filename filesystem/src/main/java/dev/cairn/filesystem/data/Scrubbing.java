@@ -23,6 +23,7 @@ import java.lang.foreign.MemorySegment;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.LongConsumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -93,6 +94,17 @@ public final class Scrubbing {
         tx.lockToRead(ino);
         if (!shares(tx, ino, part.first() * BLOCK + 1, part)) throw ESTALE.failure();
         planNext(tx, ino, part.first() * BLOCK, (int) (part.count() * BLOCK), plan);
+    }
+
+    /// The blocks of a plan of [#planRead]. Empty if they lie behind the end of the file.
+    public static Optional<Mapping> part(DataPlan read) {
+        return read.stored.stream().findFirst();
+    }
+
+    /// Whether the checksums prove that these blocks, which were read without a pin, are all the contents of the plan.
+    public static boolean areContents(DataPlan read, MemorySegment blocks) {
+        boolean hasLeftOvers = read.zeroFrom > read.offset && read.zeroFrom < read.end();
+        return blocks.byteSize() >= read.bytes && !hasLeftOvers && !lacksAny(read.sums) && matches(blocks, read.sums);
     }
 
     /// Gives the file's extents from this block on, and then null.

@@ -335,7 +335,7 @@ final class Machine extends Cluster.Process implements MountListener {
                 case MountEffect.Load(var needs, var then) -> settings.cache().load(needs, settings.io(), result -> later(then.apply(result)));
                 case MountEffect.WriteCommit commit -> CommitWriter.start(settings, commit, this::later);
                 case MountEffect.Copy(var job, long term) ->
-                        onIo(its, () -> later(new MountEvent.CopyEnded(CopyWorker.run(settings.chunkIo(), job, term, _ -> {}))));
+                        onIo(its, () -> later(new MountEvent.CopyEnded(CopyWorker.run(settings.chunkIo(), job, term))));
                 case MountEffect.Settle(var then) -> CommitWriter.settle(settings, () -> later(then));
                 case MountEffect.Merge(var job) -> MergeWorker.start(settings, job, this::later);
                 case MountEffect.ToAllocator(var event) -> toAllocator(event);

@@ -36,7 +36,7 @@ class CopyWorkerTest {
     }
 
     private CopyJobEnded runJob() {
-        return CopyWorker.run(io, CopyJob.newBuilder().setTarget(ChunkMap.message(TARGET, List.of(BLOCKS))).build(), 0, _ -> {});
+        return CopyWorker.run(io, CopyJob.newBuilder().setTarget(ChunkMap.message(TARGET, List.of(BLOCKS))).build(), 0);
     }
 
     @Test
@@ -56,15 +56,6 @@ class CopyWorkerTest {
     }
 
     @Test
-    void repair_yields_to_a_reader_and_not_to_its_own_jobs() throws DeviceException {
-        assertThat(Extent.of(runJob().getCopiedList())).containsExactly(BLOCKS);
-        assertThat(io.chunks().takeInUse()).isFalse();
-
-        io.device(Role.DATA).readWithoutWaiting(0, Arena.ofAuto().allocate(4096));
-        assertThat(io.chunks().takeInUse()).isTrue();
-    }
-
-    @Test
     void zeros_are_written_only_over_other_bytes() throws DeviceException {
         var block = Arena.ofAuto().allocate(4096).fill((byte) 1);
         target.write(0, block);
@@ -80,7 +71,7 @@ class CopyWorkerTest {
         io.device(Role.DATA).write(0, Arena.ofAuto().allocate(4096).fill((byte) 1));
         source.failReads(new Extent(1, 3));
         var job = CopyJob.newBuilder().setTarget(ChunkMap.message(TARGET, List.of(BLOCKS))).addInShare(BLOCKS.toMessage()).build();
-        assertThat(Extent.blocks(Extent.of(CopyWorker.run(io, job, 0, _ -> {}).getCopiedList()))).isEqualTo(BLOCKS.count());
+        assertThat(Extent.blocks(Extent.of(CopyWorker.run(io, job, 0).getCopiedList()))).isEqualTo(BLOCKS.count());
         var block = Arena.ofAuto().allocate(4096);
         target.read(0, block);
         assertThat(block.toArray(ValueLayout.JAVA_BYTE)).containsOnly(1);
@@ -93,7 +84,7 @@ class CopyWorkerTest {
         source.failReads(new Extent(1, 3));
         var job = CopyJob.newBuilder().setTarget(ChunkMap.message(TARGET, List.of(BLOCKS))).setPieceBlocks(2).build();
 
-        assertThat(Extent.blocks(Extent.of(CopyWorker.run(io, job, 0, _ -> {}).getCopiedList()))).isEqualTo(BLOCKS.count());
+        assertThat(Extent.blocks(Extent.of(CopyWorker.run(io, job, 0).getCopiedList()))).isEqualTo(BLOCKS.count());
         var block = Arena.ofAuto().allocate(4096);
         target.read(0, block);
         assertThat(block.toArray(ValueLayout.JAVA_BYTE)).containsOnly(1);

@@ -310,11 +310,10 @@ final class Mount extends Link.Caller {
                     : pools.metadataShare(holder)).toList().stream()).forEach(share -> todo.removeWithin(share).forEach(skipped::add));
         }
         history.jobBegins(target);
-        var ended = CopyWorker.run(io, job.toBuilder().setTarget(ChunkMap.message(target, todo.toList())).build(), term,
-                history.time::sleep);
+        var ended = CopyWorker.run(io, job.toBuilder().setTarget(ChunkMap.message(target, todo.toList())).build(), term);
         if (history.omits(Omission.PARITY_CONVERSION_READS_ONCE) && target.isFragment() && job.getAlsoCount() >= target.k()) {
             shunnedSource = lastSource;
-            CopyWorker.run(io, job.toBuilder().removeAlso(history.random.nextInt(job.getAlsoCount())).build(), term, history.time::sleep);
+            CopyWorker.run(io, job.toBuilder().removeAlso(history.random.nextInt(job.getAlsoCount())).build(), term);
             shunnedSource = null;
         }
         history.copiedBytes += (1 + job.getAlsoCount()) * target.bytes(Extent.blocks(Extent.of(ended.getCopiedList())));

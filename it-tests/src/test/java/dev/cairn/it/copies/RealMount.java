@@ -228,7 +228,7 @@ final class RealMount extends Link.Caller implements Submitter, MountListener {
                 case MountEffect.WriteCommit commit -> CommitWriter.start(settings, commit, this::post);
                 case MountEffect.Merge(var job) -> MergeWorker.start(settings, job, this::post);
                 case MountEffect.Copy(var job, long term) ->
-                        spawn(() -> post(new MountEvent.CopyEnded(CopyWorker.run(io, job, term, world.time::sleep))));
+                        spawn(() -> post(new MountEvent.CopyEnded(CopyWorker.run(io, job, term))));
                 case MountEffect.Settle(var then) -> CommitWriter.settle(settings, () -> post(then));
                 case MountEffect.ToAllocator(AllocatorEvent.Committed passed) when world.omits(Omission.CLUSTER_QUARANTINE) ->
                         toAllocator(new AllocatorEvent.Committed(passed.grant(), passed.freed(), passed.awaited(), false, passed.level()));

@@ -179,7 +179,7 @@ final class Compactor {
             Scrubbing.planRead(tx, ino, part, read);
             return read;
         });
-        var damage = live.read(read, buffer);
+        var damage = live.read(read, buffer, live.chunks().urgency().compaction());
         if (damage != null) {
             LOG.warn("compaction leaves inode {} at offset {} in its place: {}; run 'cairn scrub start DIR'", ino, read.offset(), damage);
             return part.count();

@@ -7,7 +7,6 @@ import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.Swept;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.io.ChunkIo;
-import dev.cairn.replication.map.ChunkMap;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
@@ -34,7 +33,7 @@ final class DiskPass {
     ///
     /// @param links to the node of a device
     /// @param ended runs when a pass has finished or failed
-    record Surroundings(String node, ScrubView live, Sweeps sweeps, Function<VolumeDevice, CompletionStage<Link>> links, Pace pace,
+    record Surroundings(String node, ScrubView live, Sweeps sweeps, Function<VolumeDevice, CompletionStage<Link>> links, RateLimit limit,
             Runnable ended) {}
 
     private final Surroundings around;
@@ -48,7 +47,7 @@ final class DiskPass {
     private volatile boolean paused;
     private volatile boolean cancelled;
     private volatile Exception failure;
-    /// Of the present step, for the [Pace].
+    /// Of the present step, for the [RateLimit].
     private long stepBeganNanos;
     private long stepBytes;
 
@@ -141,16 +140,9 @@ final class DiskPass {
             case DiskPassCore.RecordSound(var step) -> {
                 step.getSoundList().forEach(inspection::record);
                 core.recorded();
-                yield (bytesPerSecond == 0 ? around.live.map(DiskPass::sweepsPerDisk) : 1)
-                        * around.pace.restNanos(bytesPerSecond, stepBytes + step.getShareBytes(), stepBeganNanos, System.nanoTime());
+                yield around.limit.restNanos(bytesPerSecond, stepBytes + step.getShareBytes(), stepBeganNanos, System.nanoTime());
             }
         };
-    }
-
-    /// So many sweeps share a disk's time. One sweep leads all fragments if each chunk lies on every disk.
-    private static int sweepsPerDisk(ChunkMap map) {
-        int width = map.policy().getDataK() + map.policy().getDataCopies() - 1;
-        return map.policy().getDataK() > 1 && map.devices().size() > width ? width : 1;
     }
 
     private void sweep(DiskPassCore.Read read) throws InterruptedException {

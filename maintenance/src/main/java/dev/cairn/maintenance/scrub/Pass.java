@@ -52,7 +52,7 @@ final class Pass {
         }
         report.setState(State.RUNNING).clearFailure();
         countedNanos = System.nanoTime();
-        around.pace().restart(countedNanos);
+        around.limit().restart(countedNanos);
         disks.forEach(disk -> disk.run(report.getRateBytesPerSecond()));
     }
 

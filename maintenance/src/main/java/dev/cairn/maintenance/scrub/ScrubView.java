@@ -5,6 +5,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
+import dev.cairn.block.IoPriority;
 import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.OperationKind;
@@ -14,6 +15,7 @@ import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.SnapshotInfo;
@@ -43,14 +45,18 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import java.util.function.IntFunction;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /// What the scrub looks at: the live volume, or one snapshot ([#inOrNull]). `cairn status` shows its waits under the name "scrub".
 final class ScrubView {
+    private static final Logger LOG = LoggerFactory.getLogger(ScrubView.class);
     private static final String NAME = "scrub";
     private static final Duration LOOK_AGAIN = Duration.ofMillis(10);
+
+    private record ReaderKey(int device, IoPriority priority) {}
 
     final BooleanSupplier readOnly;
     /// 0: the live volume.
@@ -62,7 +68,7 @@ final class ScrubView {
     private final Supplier<MountStatus> status;
     private final ChunkIo reading;
     private final Waiting time;
-    private final IntFunction<DiskReader> readers;
+    private final Function<ReaderKey, DiskReader> readers;
     private final AtomicBoolean closed;
     private final ReadTx snapshot;
     private final long openedByRid;
@@ -79,7 +85,7 @@ final class ScrubView {
     }
 
     private ScrubView(Submitter mount, Supplier<MountStatus> status, ChunkIo reading, Waiting time, BooleanSupplier readOnly,
-            IntFunction<DiskReader> readers) {
+            Function<ReaderKey, DiskReader> readers) {
         this.readers = readers;
         this.mount = mount;
         this.status = status;
@@ -208,19 +214,20 @@ final class ScrubView {
         throw new CancellationException("the mount has ended");
     }
 
-    private static IntFunction<DiskReader> threadForEachDevice() {
-        var threads = new ConcurrentHashMap<Integer, DiskReader>();
-        return nr -> threads.computeIfAbsent(nr, _ -> new DiskReader(Threads.pool("cairn-scrub-read-" + nr, 1)));
+    private static Function<ReaderKey, DiskReader> threadForEachDevice() {
+        var threads = new ConcurrentHashMap<ReaderKey, DiskReader>();
+        return key -> threads.computeIfAbsent(key, _ -> new DiskReader(Threads.pool("cairn-scrub-read-" + key.device, 1)));
     }
 
     /// Carries out the reads of all sweeps at a device one after the other, so that its head does not move back and forth among them.
-    DiskReader readerOf(int device) {
-        return readers.apply(device);
+    /// Each class has its own reader, or a verification would wait behind a scrub that the throttle holds.
+    DiskReader readerOf(int device, IoPriority priority) {
+        return readers.apply(new ReaderKey(device, priority));
     }
 
     /// False while the copy's device is out.
-    boolean readCopy(Copy copy, long firstBlock, MemorySegment into) throws DeviceException {
-        return reading.device(copy.space()).readCopy(copy, firstBlock, into);
+    boolean readCopy(Copy copy, long firstBlock, MemorySegment into, IoPriority priority) throws DeviceException {
+        return reading.device(copy.space()).readCopy(copy, firstBlock, into, priority);
     }
 
     /// Runs an operation on the live volume. False when the file has changed, or the volume is full or read-only.
@@ -239,6 +246,25 @@ final class ScrubView {
     private static boolean declined(Errno.Failure failure) {
         if (failure.errno() != Errno.ESTALE && failure.errno() != Errno.ENOSPC) throw failure;
         return false;
+    }
+
+    /// Carries out and releases a plan of [Scrubbing#planRead] in a class of background work. Each commit waits for a plan's pin, so
+    /// the read waits for the throttle without it. Only bytes that their checksums do not prove are read again in the usual way.
+    String read(DataPlan plan, MemorySegment into, IoPriority priority) {
+        var part = Scrubbing.part(plan).orElse(null);
+        if (part == null) return read(plan, into);
+        plan.release();
+        try {
+            var blocks = into.asSlice(0, part.count() * Sizes.BLOCK_BYTES);
+            reading.device(Role.DATA).readUncached(part.place() * Sizes.BLOCK_BYTES, blocks, priority);
+            if (Scrubbing.areContents(plan, blocks)) return null;
+        } catch (DeviceException e) {
+            LOG.debug("a read without a pin has failed, and is repeated with one", e);
+        }
+        return read(get(tx -> {
+            Scrubbing.planRead(tx, plan.ino(), part, plan);
+            return plan;
+        }), into);
     }
 
     /// Carries out and releases a read. Returns what is wrong with the blocks, or null.

@@ -5,15 +5,16 @@ import dev.cairn.block.Worker;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.link.Link;
 import dev.cairn.linux.FileNames;
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.DiskScrub;
-import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubReport.State;
 import dev.cairn.proto.ScrubReportOrBuilder;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.journal.FileTree;
+import dev.cairn.replication.io.Urgency;
 import dev.cairn.replication.map.Availability;
 import dev.cairn.text.Json;
 import dev.cairn.text.Redaction;
@@ -40,7 +41,6 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletionStage;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
-import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -76,8 +76,6 @@ public final class Scrubber implements AutoCloseable {
 
     final Sweeps sweeps;
     private final MountClient client;
-    private final LongSupplier requests;
-    private final Pace pace = new Pace(System.nanoTime());
     private final DiskPass.Surroundings around;
     private final ScrubView mount;
     private final Repair repair;
@@ -109,10 +107,9 @@ public final class Scrubber implements AutoCloseable {
     private long unlisted;
     private long scheduledSinceSeconds;
 
-    private Scrubber(MountClient client, BooleanSupplier readOnly, LongSupplier requests, Path stateFile, MeterRegistry meters, String node,
+    private Scrubber(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters, String node,
             Function<VolumeDevice, CompletionStage<Link>> links) {
         this.client = client;
-        this.requests = requests;
         mount = new ScrubView(client, readOnly);
         repair = new Repair(mount);
         unwritten = new UnwrittenExtents(mount);
@@ -122,7 +119,7 @@ public final class Scrubber implements AutoCloseable {
         unlisted = saved.getDamageUnlisted();
         scheduledSinceSeconds = saved.getScheduledSinceSec();
         sweeps = new Sweeps(mount);
-        around = new DiskPass.Surroundings(node, mount, sweeps, links, pace, tender::wake);
+        around = new DiskPass.Surroundings(node, mount, sweeps, links, new RateLimit(System.nanoTime()), tender::wake);
         pass = new Pass(around, this::newInspection, saved);
         verifications = new Verifications(around, this::newInspection, saved.getVerificationsList());
         repaired = Counter.builder("cairn.data.repaired.blocks").description("Damaged blocks replaced from a tier").register(meters);
@@ -133,11 +130,10 @@ public final class Scrubber implements AutoCloseable {
 
     /// Resumes the scrub that `stateFile` describes, if it was running.
     ///
-    /// @param requests that the kernel has made so far
-    /// @param links    to the node that owns a device
-    public static Scrubber open(MountClient client, BooleanSupplier readOnly, LongSupplier requests, Path stateFile, MeterRegistry meters,
+    /// @param links to the node that owns a device
+    public static Scrubber open(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters,
                                 String node, Function<VolumeDevice, CompletionStage<Link>> links) {
-        var scrubber = new Scrubber(client, readOnly, requests, stateFile, meters, node, links);
+        var scrubber = new Scrubber(client, readOnly, stateFile, meters, node, links);
         Gauge.builder("cairn.damage", scrubber, self -> (double) unrepaired(self.status()))
                 .description("Damaged blocks and files that this node has found and not repaired").register(meters);
         Gauge.builder("cairn.scrub.finished.timestamp.seconds", scrubber, self -> (double) self.status().getFinishedSec())
@@ -200,14 +196,9 @@ public final class Scrubber implements AutoCloseable {
         if (scheduledSinceSeconds == 0 || scheduledSinceSeconds > nowSeconds) scheduledSinceSeconds = nowSeconds;
     }
 
-    /// Adds what the scrubs of other nodes go by.
-    public void describeMount(NodeSummary.Builder summary) {
-        summary.setIdle(pace.isIdleHere(System.nanoTime())).setReadOnly(mount.readOnly.getAsBoolean());
-    }
-
-    /// @param work programs on other machines, or a repair, need the disks
-    public void othersWork(boolean work) {
-        pace.othersWork(work);
+    /// Gives verification and compaction the urgency of the repair that the server reports.
+    public void follow(CopiesReport report) {
+        mount.chunks().setUrgency(Urgency.of(report));
     }
 
     /// A request has met a wrong checksum in the block at this offset. Does not wait.
@@ -303,10 +294,10 @@ public final class Scrubber implements AutoCloseable {
         }
     }
 
-    /// Compaction yields to programs as a scrub does.
     private void compact() throws DeviceException {
-        for (long beganNanos = System.nanoTime(); !closed && compactor.step(); beganNanos = System.nanoTime()) {
-            compacting.pause(Duration.ofNanos(pace.restNanos(0, 0, beganNanos, System.nanoTime())));
+        boolean hasWork = true;
+        while (hasWork && !closed) {
+            hasWork = compactor.step();
         }
     }
 
@@ -315,7 +306,6 @@ public final class Scrubber implements AutoCloseable {
     }
 
     private void tendPasses() {
-        pace.countRequests(requests.getAsLong(), System.nanoTime());
         if (tend()) save();
     }
 

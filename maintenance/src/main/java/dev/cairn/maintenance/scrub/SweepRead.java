@@ -1,6 +1,7 @@
 package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.IoPriority;
 import dev.cairn.maintenance.scrub.Window.Piece;
 import dev.cairn.replication.io.ReedSolomon;
 import dev.cairn.replication.io.TransferMemory;
@@ -35,19 +36,19 @@ final class SweepRead implements AutoCloseable {
     final List<Piece> pieces;
     private final List<Part> parts = new ArrayList<>();
 
-    SweepRead(ScrubView live, List<Piece> pieces, List<Copy> copies) {
+    SweepRead(ScrubView live, List<Piece> pieces, List<Copy> copies, IoPriority priority) {
         this.pieces = pieces;
         boolean forDigest = pieces.getFirst().contents() instanceof Window.ForDigest;
         for (var copy : copies) {
             var memory = new TransferMemory(spanBytes());
-            parts.add(new Part(copy, memory, CompletableFuture.supplyAsync(() -> read(live, copy, memory),
-                    read -> live.readerOf(copy.device()).submit(read, forDigest))));
+            parts.add(new Part(copy, memory, CompletableFuture.supplyAsync(() -> read(live, copy, memory, priority),
+                    read -> live.readerOf(copy.device(), priority).submit(read, forDigest))));
         }
     }
 
-    private Outcome read(ScrubView live, Copy copy, TransferMemory into) {
+    private Outcome read(ScrubView live, Copy copy, TransferMemory into, IoPriority priority) {
         try {
-            return live.readCopy(copy, pieces.getFirst().block(), into.segment()) ? Outcome.READ : Outcome.OUT;
+            return live.readCopy(copy, pieces.getFirst().block(), into.segment(), priority) ? Outcome.READ : Outcome.OUT;
         } catch (DeviceException e) {
             LOG.debug("a read has failed, and the inspection repeats it", e);
             return Outcome.FAILED;

@@ -4,6 +4,7 @@ import static dev.cairn.maintenance.scrub.DiskPassCore.PATIENCE;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.Extent;
+import dev.cairn.block.IoPriority;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
@@ -63,9 +64,10 @@ final class WindowReader {
         return next < window.pieces.size();
     }
 
-    /// Makes one step, and reads ahead within it. So the disks work while the sweep computes, and rest between steps.
+    /// Makes one step, and reads ahead within it. So the disks work while the sweep computes.
     void read(Swept.Builder result, boolean skips, Limits limits) {
         var reads = new ArrayDeque<SweepRead>();
+        var priority = window.disk.getVerifyVersion() == 0 ? IoPriority.BACKGROUND : live.chunks().urgency().verification();
         int begun = next;
         long shareBytes = 0;
         try {
@@ -73,7 +75,7 @@ final class WindowReader {
             for (boolean goesOn = true; !result.getIsOut() && (goesOn || !reads.isEmpty()); ) {
                 if (goesOn && hasRoom(reads, limits)) {
                     var pieces = begun < failedEnd ? window.pieces.subList(begun, failedEnd) : neighbours(begun, limits);
-                    reads.add(new SweepRead(live, pieces, begun < failedEnd ? List.of() : sources(pieces)));
+                    reads.add(new SweepRead(live, pieces, begun < failedEnd ? List.of() : sources(pieces), priority));
                     begun += pieces.size();
                     shareBytes += pieces.stream().mapToLong(Piece::shareBytes).sum();
                 } else {

@@ -69,21 +69,9 @@ class ScrubScheduleTest {
     }
 
     @Test
-    void aDiskRestsOnlyWhileProgramsWork() {
-        var pace = new Pace(0);
-        pace.countRequests(2, 0);
-        assertThat(pace.restNanos(0, 1, 0, 100 * MILLI)).isZero();
-        pace.countRequests(50, 0);
-        assertThat(pace.restNanos(0, 1, 0, 100 * MILLI)).isEqualTo(700 * MILLI);
-        assertThat(pace.restNanos(0, 1, 5000 * MILLI, 5100 * MILLI)).isZero();
-        pace.othersWork(true);
-        assertThat(pace.restNanos(0, 1, 5000 * MILLI, 5100 * MILLI)).isEqualTo(700 * MILLI);
-    }
-
-    @Test
     void allDisksShareALimit() {
-        var pace = new Pace(0);
-        assertThat(pace.restNanos(1000, 1000, 0, 0)).isEqualTo(1000 * MILLI);
-        assertThat(pace.restNanos(1000, 1000, 0, 0)).isEqualTo(2000 * MILLI);
+        var limit = new RateLimit(0);
+        assertThat(limit.restNanos(1000, 1000, 0, 0)).isEqualTo(1000 * MILLI);
+        assertThat(limit.restNanos(1000, 1000, 0, 0)).isEqualTo(2000 * MILLI);
     }
 }

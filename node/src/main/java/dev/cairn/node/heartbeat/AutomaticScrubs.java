@@ -23,7 +23,7 @@ import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// Starts the scrubs that nobody orders, and tells the scrubber when the rest of the cluster needs the disks.
+/// Starts the scrubs that nobody orders, and tells the scrubber how urgent repair is.
 final class AutomaticScrubs {
     private static final Logger LOG = LoggerFactory.getLogger(AutomaticScrubs.class);
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(15);
@@ -61,11 +61,8 @@ final class AutomaticScrubs {
     /// @param copies empty when the server has not answered lately
     void look(Optional<CopiesReport> copies, Scrubber scrubber) {
         var nodes = summaries.all().stream().filter(NodeSummaries::isCurrent).toList();
-        // A node of version 0.3 does not say whether it is idle.
-        scrubber.othersWork(copies.filter(report -> report.getRepairBytesLeft() > 0 && report.getRepairBytesPerSecond() > 0).isPresent()
-                || nodes.stream().anyMatch(node -> node.getMountsCount() > 0 && !node.getIdle()
-                        && !node.getNode().equals(summaries.nodeId())));
         copies.ifPresent(report -> {
+            scrubber.follow(report);
             scrubIfRebuilt(report, scrubber);
             if (everyDays(report) > 0 && System.nanoTime() - startedNanos > INFORMED_AFTER.toNanos()
                     && !(volume.config.volume() instanceof NodeConfig.Rescue)) {

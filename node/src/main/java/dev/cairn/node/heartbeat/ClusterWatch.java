@@ -333,7 +333,7 @@ public final class ClusterWatch implements AutoCloseable {
         long nowSeconds = Instant.now().getEpochSecond();
         volume.mounted().ifPresent(mount -> {
             summary.addAllWaits(waits(mount.status()));
-            mount.scrubber.describeMount(summary);
+            mount.describeUse(summary);
             var scrub = mount.scrubber.status();
             lastScrub.consider(summaries.nodeId(), scrub, nowSeconds);
             if (scrub.getState() != ScrubReport.State.NEVER_RUN && !Scrubber.isComplete(scrub)) {

@@ -11,6 +11,7 @@ import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.config.NodeConfig;
+import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.proto.TreeCounts;
 import dev.cairn.transaction.CommittedItems;
@@ -30,6 +31,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -42,6 +44,9 @@ public final class LocalMount {
     /// Together with the time for the last commit it is less than TimeoutStopSec of the node's unit.
     private static final Duration STOPPED_WITHIN = Duration.ofSeconds(40);
 
+    /// Fewer requests between two summaries come from monitoring, and not from work.
+    private static final int WORK_REQUESTS = 8;
+
     private final NodeConfig.Mount mount;
     private final RegisteredMount registered;
     public final FuseSession session;
@@ -50,6 +55,7 @@ public final class LocalMount {
     private final Set<Meter> metersBefore;
     private final Consumer<LocalMount> onEnd;
     private final AtomicBoolean ending = new AtomicBoolean();
+    private final AtomicLong describedRequests = new AtomicLong();
     private volatile boolean ordered;
     private final CompletableFuture<String> ended = new CompletableFuture<>();    // with null, or the reason when the last commit failed
     /// Why an unmount has given up. The end of the node does not wait as long again.
@@ -82,7 +88,7 @@ public final class LocalMount {
             Consumer<FuseSession.End> onSessionEnd = _ -> made.thenAccept(LocalMount::sessionEnded);
             var session = saved.isPresent() ? FuseSession.resume(saved.get(), settings, registered.mount(), meters, onSessionEnd, volume.mountingCancelled)
                     : FuseSession.start(settings, registered.mount(), meters, onSessionEnd);
-            var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, session::requests, volume.scrubState(), meters,
+            var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, volume.scrubState(), meters,
                     volume.summaries.nodeId(), device -> volume.devices().remoteDisks().orElseThrow().link(device));
             session.onDamage(damage -> scrubber.suspect(damage.ino(), damage.offset()));
             var self = new LocalMount(mount, registered, session, scrubber, meters, before, onEnd);
@@ -97,6 +103,12 @@ public final class LocalMount {
     private static MountOptions mountOptions(NodeConfig.Mount mount, String source) {
         return new MountOptions(source, mount.allowOther(), mount.readOnly(), mount.acl(), mount.parallelDirectWrites(), mount.localLocks(),
                 mount.flags(), mount.preallocation());
+    }
+
+    /// Nodes exchange their summaries less often while all are idle, and the schedule of scrubs prefers a writable mount.
+    public void describeUse(NodeSummary.Builder summary) {
+        long requests = session.requests();
+        summary.setIdle(requests - describedRequests.getAndSet(requests) < WORK_REQUESTS).setReadOnly(session.isReadOnly());
     }
 
     public Path dir() {

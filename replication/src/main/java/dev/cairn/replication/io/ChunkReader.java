@@ -82,7 +82,14 @@ final class ChunkReader {
     }
 
     private CopyReads reads(Route route, long byteOffset, MemorySegment piece, boolean uncached) {
-        var priority = space == Role.METADATA && !uncached ? IoPriority.INTERACTIVE : IoPriority.ofRead(piece.byteSize(), uncached);
+        return reads(route, byteOffset, piece, uncached, priority(piece, uncached));
+    }
+
+    private IoPriority priority(MemorySegment into, boolean uncached) {
+        return space == Role.METADATA && !uncached ? IoPriority.INTERACTIVE : IoPriority.ofRead(into.byteSize(), uncached);
+    }
+
+    private CopyReads reads(Route route, long byteOffset, MemorySegment piece, boolean uncached, IoPriority priority) {
         var read = new DeviceOperation.Read(byteOffset, piece, uncached, priority);
         return new CopyReads(io, route, preferred(route), read).hedged(latencies(route));
     }
@@ -120,11 +127,15 @@ final class ChunkReader {
     }
 
     void read(long byteOffset, MemorySegment into, boolean uncached) throws DeviceException {
+        read(byteOffset, into, uncached, priority(into, uncached));
+    }
+
+    void read(long byteOffset, MemorySegment into, boolean uncached, IoPriority priority) throws DeviceException {
         try {
             for (long done = 0; done < into.byteSize(); ) {
                 var route = awaitRoute(byteOffset + done, into.byteSize() - done);
                 var piece = ChunkedDevice.piece(route, byteOffset + done, into.asSlice(done));
-                if (readAny(route, byteOffset + done, piece, uncached)) {
+                if (readAny(route, byteOffset + done, piece, uncached, priority)) {
                     done += piece.byteSize();
                 } else {
                     pause(route);
@@ -305,7 +316,7 @@ final class ChunkReader {
                 : new Findings(accepted, healedBlocks, route.away().isEmpty() ? 0 : route.blocks().count());
     }
 
-    boolean readOneCopy(Copy copy, long byteOffset, MemorySegment into) throws DeviceException {
+    boolean readOneCopy(Copy copy, long byteOffset, MemorySegment into, IoPriority priority) throws DeviceException {
         try {
             for (long done = 0; done < into.byteSize(); ) {
                 var route = awaitRoute(byteOffset + done * copy.k(), (into.byteSize() - done) * copy.k());
@@ -314,7 +325,7 @@ final class ChunkReader {
                 }
                 var piece = into.asSlice(done, copy.bytes(route.blocks().count()));
                 var target = route.targets().stream().filter(in -> in.copy().equals(copy)).findAny().orElse(null);
-                switch (target == null ? null : readTarget(route, target, piece)) {
+                switch (target == null ? null : readTarget(route, target, piece, priority)) {
                     case null -> done += piece.fill((byte) 0).byteSize();
                     case Outcome.Plain.DONE -> done += piece.byteSize();
                     case Outcome.Plain.STALE -> io.pauseFor(List.of());
@@ -356,16 +367,17 @@ final class ChunkReader {
     /// Returns false when the read has to be routed again.
     ///
     /// @throws DeviceException when too many of the copies that are in have failed
-    private boolean readAny(Route route, long byteOffset, MemorySegment into, boolean uncached) throws DeviceException {
+    private boolean readAny(Route route, long byteOffset, MemorySegment into, boolean uncached, IoPriority priority)
+            throws DeviceException {
         if (route.splitsFragments(into.byteSize())) {
             try (var whole = new TransferMemory(route.bytes())) {
                 long leadBytes = byteOffset % space.blockBytes();
-                boolean done = readAny(route, byteOffset - leadBytes, whole.segment(), uncached);
+                boolean done = readAny(route, byteOffset - leadBytes, whole.segment(), uncached, priority);
                 into.copyFrom(whole.segment().asSlice(leadBytes, into.byteSize()));
                 return done;
             }
         }
-        try (var reads = reads(route, byteOffset, into, uncached)) {
+        try (var reads = reads(route, byteOffset, into, uncached, priority)) {
             if (reads.awaitEnough()) {
                 reads.decode();
                 return true;
@@ -378,10 +390,9 @@ final class ChunkReader {
         }
     }
 
-    private Outcome readTarget(Route route, Target target, MemorySegment into) throws DeviceException {
+    private Outcome readTarget(Route route, Target target, MemorySegment into, IoPriority priority) throws DeviceException {
         try (var memory = new TransferMemory(into.byteSize())) {
-            var read = new DeviceOperation.Read(target.copy().byteOffset(route.blocks().start()), memory.segment(), true,
-                    IoPriority.ofRead(route.bytes(), true));
+            var read = new DeviceOperation.Read(target.copy().byteOffset(route.blocks().start()), memory.segment(), true, priority);
             var transfer = new Transfer(target.device(), read, memory);
             var outcome = io.run(route.version(), List.of(transfer), ChunkedDevice.hasAlternatives(route)).getFirst();
             into.copyFrom(memory.segment());

@@ -6,6 +6,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.Extent;
+import dev.cairn.block.IoPriority;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.replication.io.ChunkIo.Outcome;
 import dev.cairn.replication.io.ChunkIo.Transfer;
@@ -133,19 +134,19 @@ public final class ChunkedDevice implements BlockDevice {
         reader.read(byteOffset, into, true);
     }
 
+    public void readUncached(long byteOffset, MemorySegment into, IoPriority priority) throws DeviceException {
+        reader.read(byteOffset, into, true, priority);
+    }
+
     @Override
     public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
-        // A scrub does not slow a repair down.
-        if (!read.everyCopy()) {
-            io.chunks().used(space);
-        }
         return reader.readChecked(read);
     }
 
     /// Reads the bytes of one replica or fragment past the caches. Blocks that it misses, or no longer has, read as zeros.
     /// Returns false while its device is out, or too many others are.
-    public boolean readCopy(Copy copy, long firstBlock, MemorySegment into) throws DeviceException {
-        return reader.readOneCopy(copy, firstBlock * space.blockBytes(), into);
+    public boolean readCopy(Copy copy, long firstBlock, MemorySegment into, IoPriority priority) throws DeviceException {
+        return reader.readOneCopy(copy, firstBlock * space.blockBytes(), into, priority);
     }
 
     @Override
@@ -155,7 +156,6 @@ public final class ChunkedDevice implements BlockDevice {
 
     @Override
     public boolean readWithoutWaiting(long byteOffset, MemorySegment into) throws DeviceException {
-        io.chunks().used(space);
         return reader.readWithoutWaiting(byteOffset, into);
     }
 

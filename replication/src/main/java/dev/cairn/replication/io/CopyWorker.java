@@ -23,16 +23,12 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.function.LongConsumer;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /// The I/O of one copy job: reads blocks from the other copies, writes them to the copies that miss them, and flushes those.
 /// It has no checksums, so it can only compare the sources with each other. It blocks its thread.
 public final class CopyWorker {
-    /// A job that yields works a fifth of the time.
-    private static final int REST_TIMES = 4;
-    private static final long REST_NANOS_MAX = 1_000_000_000;
     /// A job ends when so many reads have failed, or one has taken so long to fail. The server then turns to other places first.
     private static final int FAILED_READS_MAX = 256;
     private static final long SLOW_FAILURE_NANOS = 500_000_000;
@@ -92,15 +88,13 @@ public final class CopyWorker {
     }
 
     /// @param term of the server that has given the job; the next one knows nothing of it
-    /// @param rest waits for so many nanoseconds
-    public static CopyJobEnded run(ChunkIo io, CopyJob job, long term, LongConsumer rest) {
+    public static CopyJobEnded run(ChunkIo io, CopyJob job, long term) {
         var worker = new CopyWorker(io, job, term);
         var ended = worker.ended.setId(job.getId());
         try {
-            for (long beganNanos = io.nowNanos(); worker.copyPiece(); beganNanos = io.nowNanos()) {
-                if (job.getYields()) {
-                    rest.accept(Math.min(REST_NANOS_MAX, REST_TIMES * (io.nowNanos() - beganNanos)));
-                }
+            boolean goesOn = true;
+            while (goesOn) {
+                goesOn = worker.copyPiece();
             }
             if (!worker.copied.isEmpty() && worker.flush()) {
                 ended.addAllCopied(Extent.messages(worker.copied));
@@ -127,7 +121,7 @@ public final class CopyWorker {
             if (piece.end() < blocks.end()) {
                 left.addFirst(new Extent(piece.end(), blocks.end() - piece.end()));
             }
-            if (isOwned() && !job.getYields() && job.getPieceBlocks() == 0 && !left.isEmpty()) {
+            if (isOwned() && job.getPieceBlocks() == 0 && !left.isEmpty()) {
                 readAhead(route.blocks());
                 readAhead(left.getFirst());
             }
@@ -144,7 +138,7 @@ public final class CopyWorker {
     }
 
     private IoPriority priority() {
-        return job.getYields() ? IoPriority.BACKGROUND : IoPriority.STREAM;
+        return Urgency.ofRepair(io.chunks().look(ChunkMap::policy), !job.getYields());
     }
 
     private boolean isOwned() {

@@ -61,7 +61,7 @@ public final class MountChunks {
     private long requiredVersion = -1;
     private long term;
     private boolean ended;
-    private volatile boolean inUse;
+    private volatile Urgency urgency = Urgency.USUAL;
     private volatile UnaryOperator<List<Extent>> unwritten = _ -> List.of();
 
     public final CompactionOrders compaction = new CompactionOrders();
@@ -177,18 +177,13 @@ public final class MountChunks {
         return taken;
     }
 
-    /// A program reads or writes. Metadata does not count, because merges use it in the background.
-    void used(Role space) {
-        if (space == Role.DATA && !inUse) {
-            inUse = true;
-        }
+    public Urgency urgency() {
+        return urgency;
     }
 
-    /// Whether programs have read or written file data since the last call.
-    public boolean takeInUse() {
-        boolean was = inUse;
-        inUse = false;
-        return was;
+    /// The node calls this with each report that it gets from the server.
+    public void setUrgency(Urgency latest) {
+        urgency = latest;
     }
 
     /// Whether a write that has returned is on too few copies now. The mount has to begin anew then.

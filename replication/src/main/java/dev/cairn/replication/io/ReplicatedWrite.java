@@ -40,7 +40,6 @@ final class ReplicatedWrite implements ChunkIo.Steps, AutoCloseable {
         this.write = write;
         this.memory = memory;
         chunks = io.chunks();
-        chunks.used(space);
     }
 
     @Override

@@ -21,7 +21,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.LongFunction;
 import org.apache.pekko.actor.typed.ActorRef;
@@ -158,7 +157,7 @@ final class Coordinator {
                         written -> CallingThread.tellWaiting(context.getSelf(), new ForMount(this, written)));
                 case MountEffect.Merge(var job) -> MergeWorker.start(settings, job, this::later);
                 case MountEffect.Copy(var job, long term) -> copying.execute(
-                        () -> later(new MountEvent.CopyEnded(CopyWorker.run(settings.chunkIo(), job, term, LockSupport::parkNanos))));
+                        () -> later(new MountEvent.CopyEnded(CopyWorker.run(settings.chunkIo(), job, term))));
                 case MountEffect.Settle(var then) -> CommitWriter.settle(settings, () -> later(then));
                 // The farewell follows, and gives the mount's blocks to others.
                 case MountEffect.ToAllocator(AllocatorEvent.Stop stop) -> settings.io().execute(() -> {

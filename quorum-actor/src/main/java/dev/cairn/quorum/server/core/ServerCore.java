@@ -283,7 +283,7 @@ public final class ServerCore {
             draft.refuse(request, Refused.Kind.WRITES_LOST, "no copy has some of its writes any more");
             return;
         }
-        if (request.hasCommitLog()) chunks.committed(nowNanos);
+        if (request.hasCommitLog()) chunks.committed();
         if (request.hasCompleteMerge()) chunks.devices.written();
         answer.run();
     }

@@ -68,9 +68,8 @@ public final class ChunkDesks {
         protection.tick();
     }
 
-    public void committed(long nowNanos) {
+    public void committed() {
         devices.written();
-        copies.inUse(nowNanos);
     }
 
     public void follow(DecisionDraft draft, ServerRequest request, FollowMap follow, long nowNanos) {
@@ -85,9 +84,6 @@ public final class ChunkDesks {
         copies.ended(draft, rid, follow.getEnded(), nowNanos);
         if (follow.getEnded().getCopiedCount() > 0) {
             devices.written();
-        }
-        if (follow.getInUse()) {
-            copies.inUse(nowNanos);
         }
         if (follow.getClaimsJob()) {
             copies.claim(rid, nowNanos).ifPresent(job -> answer.setJob(job.toBuilder().setVerifiedLater(verification.isPossible())));

@@ -57,8 +57,6 @@ final class CopyDesk {
     /// A mount that finds no job asks again at its next tick, so the rate holds only over this time.
     private static final Duration BURST = Duration.ofSeconds(1);
     private static final Duration RETRY_AFTER = Duration.ofSeconds(10);
-    /// Jobs yield for so long after a commit, or a transfer of file data.
-    private static final Duration BUSY_FOR = Duration.ofSeconds(6);
 
     /// @param openings  of each target's device. The next one may be that of an old image, which lacks what the job has copied
     /// @param unspoiled the job's blocks that nobody has reported since it was given out
@@ -90,7 +88,6 @@ final class CopyDesk {
     private long jobsGiven;
     private long copiedBytes;
     private long nextJobAtNanos;
-    private long busyUntilNanos;
 
     /// @param works whether a mount is heard and not given up
     CopyDesk(ServerState state, MapDesk maps, DeviceDesk devices, LongPredicate works) {
@@ -107,11 +104,6 @@ final class CopyDesk {
 
     void startTerm(long nowNanos) {
         nextJobAtNanos = nowNanos;
-        busyUntilNanos = nowNanos;
-    }
-
-    void inUse(long nowNanos) {
-        busyUntilNanos = nowNanos + BUSY_FOR.toNanos();
     }
 
     /// What jobs have copied in this term.
@@ -263,26 +255,16 @@ final class CopyDesk {
         if (phase == Phase.BLOCK_BY_BLOCK && jobs.keySet().stream().anyMatch(works::test)) {
             return Optional.empty();
         }
-        var busy = busyDevices(nowNanos);
         var comparedExtents = new AtomicInteger();
-        return ready(queue(), busy, nowNanos).filter(copy -> !convertsOnto(busy, copy))
-                .flatMap(copy -> candidate(copy, rid, phase).stream())
-                .filter(one -> ready(one.targets, busy, nowNanos).count() == one.targets.size()).limit(CANDIDATES_MAX)
+        return ready(queue(), nowNanos).flatMap(copy -> candidate(copy, rid, phase).stream())
+                .filter(one -> ready(one.targets, nowNanos).count() == one.targets.size()).limit(CANDIDATES_MAX)
                 .takeWhile(one -> comparedExtents.getAndAdd(one.blocks.size()) < JOB_EXTENTS_MAX)
                 .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
                         .thenComparingInt(Candidate::distance));
     }
 
-    /// A conversion's job needs the devices of all fragments. Asking this first spares a claim the search through thousands of copies.
-    private boolean convertsOnto(Set<Integer> deviceNrs, Copy copy) {
-        var chunk = maps.map().chunkAt(copy.space(), maps.map().missing().get(copy).end() - 1);
-        return copy.isFragment() && chunk.hasOtherCodeThan(copy.k())
-                && chunk.copies().stream().anyMatch(other -> other.k() == copy.k() && deviceNrs.contains(other.device()));
-    }
-
-    private Stream<Copy> ready(List<Copy> copies, Set<Integer> busy, long nowNanos) {
-        return repairable(copies).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
-                .filter(copy -> !busy.contains(copy.device()));
+    private Stream<Copy> ready(List<Copy> copies, long nowNanos) {
+        return repairable(copies).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0);
     }
 
     /// The former copies of a conversion do not catch up after an outage. So whatever they miss makes their whole chunk urgent.
@@ -293,16 +275,6 @@ final class CopyDesk {
         var complete = map.copiesIn(chunk);
         complete.removeIf(copy -> map.missesAny(copy, blocks));
         return Losses.fatal(complete, complete::indexOf);
-    }
-
-    private boolean yields(long nowNanos) {
-        return nowNanos - busyUntilNanos < 0;
-    }
-
-    /// Each job rests by itself, so a few of them would leave programs nothing of one device.
-    private Set<Integer> busyDevices(long nowNanos) {
-        return jobs.entrySet().stream().filter(job -> yields(nowNanos) && works.test(job.getKey()))
-                .flatMap(job -> job.getValue().openings.keySet().stream()).map(Copy::device).collect(Collectors.toSet());
     }
 
     /// The copies that miss blocks, by the number of sources for their first ones. Equals are mixed, so that jobs go to many devices.
@@ -429,7 +401,8 @@ final class CopyDesk {
         boolean lastCopy = best.sources < 2 && ChunkMap.isOwned(device)
                 && (best.copy.space() == Role.METADATA || maps.map().policy().getDataCopies() != 1);
         var job = CopyJob.newBuilder().setId((state.term() << 32) | ++jobsGiven).setTarget(ChunkMap.message(best.copy, best.blocks))
-                .setYields(yields(nowNanos) && !lastCopy).setPieceBlocks(best.phase == Phase.BLOCK_BY_BLOCK ? 1 : 0)
+                .setYields(!lastCopy && !maps.map().policy().getRepairFirst())
+                .setPieceBlocks(best.phase == Phase.BLOCK_BY_BLOCK ? 1 : 0)
                 .addAllAlso(Copy.messages(best.targets.stream().filter(target -> !target.equals(best.copy)).toList()))
                 .addAllInShare(Extent.messages(Code.wholeSectors(best.copy.k(), inShare(rid, best.copy.space(), best.blocks))))
                 .setReadsBack(moves && best.targets.stream().map(target -> maps.map().device(target.device()))

@@ -114,11 +114,10 @@ class FragmentRepairTest {
     }
 
     @Test
-    void blocks_with_only_k_fragments_go_first_and_without_rests() {
+    void blocks_with_only_k_fragments_go_first_and_do_not_yield() {
         volume.settle();
         foundBad(fragments().subList(0, 1), new Extent(9, 1), false);
         foundBad(fragments().subList(1, 3), new Extent(13, 1), false);
-        volume.copies.inUse(volume.nowNanos);
         var job = claim();
         assertThat(Extent.of(job.getTarget().getBlocksList())).containsExactly(new Extent(13, 1));
         assertThat(job.getYields()).isFalse();

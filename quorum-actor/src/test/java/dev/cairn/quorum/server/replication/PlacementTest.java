@@ -243,7 +243,7 @@ class PlacementTest {
 
     @ParameterizedTest
     @ValueSource(ints = {2, 3})
-    void while_programs_use_the_volume_a_disk_gets_one_job_at_a_time_which_yields_unless_one_copy_is_left(int copies) {
+    void a_job_yields_unless_one_copy_is_left_or_repair_comes_first(int copies) {
         var volume = cluster("b", "c", "d");
         volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(copies)));
         volume.settle();
@@ -257,10 +257,9 @@ class PlacementTest {
         }
         volume.tick();
 
-        volume.copies.inUse(volume.nowNanos);
         assertThat(volume.copies.claim(8, volume.nowNanos).orElseThrow().getYields()).isEqualTo(copies > 2);
-        assertThat(volume.copies.claim(9, volume.nowNanos + 2_000_000_000L)).isEmpty();
-        assertThat(volume.copies.claim(9, volume.nowNanos + 60_000_000_000L).orElseThrow().getYields()).isFalse();
+        volume.order(ManageCopies.newBuilder().setPolicy(volume.map.policy().toBuilder().setRepairFirst(true)));
+        assertThat(volume.copies.claim(9, volume.nowNanos + 2_000_000_000L).orElseThrow().getYields()).isFalse();
     }
 
     /// The mount uses all blocks that it gets.
