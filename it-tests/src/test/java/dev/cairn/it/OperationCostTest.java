@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.sun.management.ThreadMXBean;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.fuse.wire.CachePolicy;
 import io.micrometer.core.instrument.Timer;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
@@ -14,9 +15,11 @@ import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -27,6 +30,7 @@ class OperationCostTest extends OnTwoMounts {
     private static final List<String> COUNTS = List.of("FUSE requests", "requests to the server", "flushes", "KiB written", "KiB of heap");
     private static final int ATTEMPTS_MAX = 100;
     private static final int CALLS = 4;
+    private static final int WALKED_FILES = 400;
     private static final ByteBuffer BYTES = ByteBuffer.allocateDirect(1 << 20);
 
     private interface Call {
@@ -59,6 +63,37 @@ class OperationCostTest extends OnTwoMounts {
             Files.readAllBytes(b.resolve(a.relativize(file)));
         }, 11, 5, 1, 4, 250);
         assertThat(excesses).isEmpty();
+    }
+
+    @Test
+    void a_walk_costs_no_more_in_a_snapshot_or_when_it_is_repeated() throws IOException {
+        countsGetattr = true;
+        for (int nr = 0; nr < WALKED_FILES; nr++) {
+            write(Files.createDirectories(a.resolve("tree/" + nr / 200)).resolve("f" + nr), 100, false);
+        }
+        cairn(a, "snapshot", "create", "one").orFail();
+        for (var command : List.of("ls -lR $0", "tar -C $0 -c . | cat", "find $0 -size +1")) {
+            double[] live = walk(command, "tree", Duration.ZERO, Double.MAX_VALUE);
+            double[] saved = walk(command, ".snapshots/one/tree", Duration.ZERO, live[0] + 0.3);
+            assertThat(saved[0]).as("FUSE requests of %s", command).isLessThanOrEqualTo(live[0] + 0.3);
+            assertThat(saved[1]).as("requests to the server of %s", command).isLessThanOrEqualTo(0.3);
+        }
+        // The names have expired by then, and a cached listing would not renew them.
+        assertThat(walk("find $0 -size +1", "tree", CachePolicy.SHARED_NAME_TIMEOUT.plusMillis(100), 0.1)[0]).isLessThanOrEqualTo(0.1);
+    }
+
+    /// Returns the counts for each file. A walk with too many FUSE requests gets two more attempts.
+    private double[] walk(String command, String tree, Duration pause, double requestsMax) {
+        for (int attempt = 1; ; attempt++) {
+            long[] before = counts();
+            TestVolume.run(Duration.ofMinutes(2), Map.of(), "bash", "-eo", "pipefail", "-c", "sleep $1; " + command + " >/dev/null",
+                    b.resolve(tree).toString(), Double.toString(pause.toMillis() / 1000.0)).orFail();
+            long[] after = counts();
+            double[] each = IntStream.range(0, after.length).mapToDouble(i -> (double) (after[i] - before[i]) / WALKED_FILES).toArray();
+            if (each[0] <= requestsMax || attempt == 3) {
+                return each;
+            }
+        }
     }
 
     private static void write(Path file, int bytes, boolean fsync) throws IOException {

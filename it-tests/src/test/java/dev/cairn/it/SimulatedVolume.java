@@ -167,6 +167,7 @@ final class SimulatedVolume implements AutoCloseable {
     private Behavior<ServerProtocol.FromMount> server(ServerState state) {
         return Behaviors.setup(context -> {
             var core = new ServerCore(state, ServerSettings.DEFAULT);
+            core.expectNoOtherSlots();
             var mounts = new HashMap<Long, ActorRef<ServerProtocol.ToMount>>();
             var geometry = VolumeGeometry.newBuilder().setFormat(Formats.NEWEST).setFsid(FSID).setMetadataBlocks(metadata.blocks())
                     .setMetadataFirst(METADATA_FIRST).setDataBlocks(data.blocks()).setDataFirst(DATA_FIRST).build();

@@ -1,9 +1,17 @@
 package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.filesystem.client.VolumeClient;
+import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.mount.Operation;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -92,5 +100,35 @@ class SnapshotTest extends OnTwoMounts {
         shell("rm a/full").orFail();
         cairn(b, "snapshot", "delete", "full").orFail();
         Scratch.await(LIMIT, "room", () -> shell("head -c 100M /dev/zero >a/again").code() == 0);
+    }
+
+    @Test
+    void writers_wait_for_the_deletion_of_a_leased_snapshot_and_its_paused_reader_gets_estale() {
+        assertThat(shell("cat /dev/zero >a/full").err()).contains("No space left");
+        cairn(a, "snapshot", "create", "full").orFail();
+        shell("rm a/full").orFail();
+        var snapshots = new VolumeClient(mounts.b.client).snapshots;
+        int nr = snapshots.all().getFirst().getNr();
+        var delete = ServerRequest.newBuilder()
+                .setChangeSnapshots(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName("full")));
+        assertThatThrownBy(() -> snapshots.read(nr, (_, _) -> {
+            var writer = new VolumeClient(mounts.a.client);
+            var deleted = writer.start("delete", Operation.Hold.READ, null, tx -> tx.ask(delete));
+            // After this round trip the mount has heard of the deletion.
+            writer.snapshots.all();
+            shell("head -c 100M /dev/zero >a/again").orFail();
+            assertThat(deleted.join().getSnapshotsChanged().hasSnapshot()).isTrue();
+        })).isInstanceOfSatisfying(Errno.Failure.class, failure -> assertThat(failure.errno()).isEqualTo(Errno.ESTALE));
+        assertThat(a.resolve("again")).hasSize(100 << 20);
+    }
+
+    @Test
+    void a_new_mode_of_the_directory_shows_at_once_where_a_snapshot_is_being_read() throws IOException {
+        cairn(a, "snapshot", "create", "one").orFail();
+        for (var mode : List.of("rwx------", "r-xr-xr-x", "r-xr-x---")) {
+            assertThat(b.resolve(".snapshots/one")).exists().isDirectory();
+            Files.setPosixFilePermissions(a.resolve(".snapshots"), PosixFilePermissions.fromString(mode));
+            assertThat(PosixFilePermissions.toString(Files.getPosixFilePermissions(b.resolve(".snapshots")))).isEqualTo(mode);
+        }
     }
 }

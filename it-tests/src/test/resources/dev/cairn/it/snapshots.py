@@ -50,16 +50,25 @@ def change(files):
     os.close(fd)
 
 
-def compare_and_delete(name):
+def compare(name):
     """A snapshot is first read just before its end, so no page cache can hide a block that was overwritten."""
     top = f"{dice.choice(mounts)}/.snapshots"
     assert sorted(os.listdir(top)) == sorted(snapshots), os.listdir(top)
-    files = snapshots.pop(name)
+    files = snapshots[name]
     assert sorted(os.listdir(f"{top}/{name}")) == sorted(files), name
     for file, contents in files.items():
         with open(f"{top}/{name}/{file}", "rb") as found:
             assert found.read() == contents, f"{name}/{file} differs"
-    order(DELETE, name)
+
+
+def compare_and_delete_half():
+    """The deletion of a snapshot that has just been read waits for its lease, so several share that wait."""
+    names = dice.sample(sorted(snapshots), (len(snapshots) + 1) // 2)
+    for name in names:
+        compare(name)
+    for name in names:
+        order(DELETE, name)
+        del snapshots[name]
 
 
 live, snapshots = {}, {}
@@ -68,9 +77,9 @@ for step in range(steps):
     if dice.randrange(4) == 0:
         order(CREATE, f"s{step}")
         snapshots[f"s{step}"] = dict(live)
-    if snapshots and dice.randrange(8) == 0:
-        compare_and_delete(dice.choice(sorted(snapshots)))
+    if snapshots and dice.randrange(50) == 0:
+        compare_and_delete_half()
 while snapshots:
-    compare_and_delete(dice.choice(sorted(snapshots)))
+    compare_and_delete_half()
 for name in live:
     os.unlink(f"{mounts[0]}/{name}")

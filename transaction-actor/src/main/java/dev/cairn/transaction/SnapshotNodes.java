@@ -15,6 +15,7 @@ public final class SnapshotNodes {
     public static final int NR_MAX = (1 << (Long.SIZE - 1 - INO_BITS)) - 1;
     /// The st_ino of the directory that lists the snapshots. Its prefix has all bits, so adding another prefix does not change it.
     public static final long DIRECTORY_ST_INO = ((long) NR_MAX << INO_BITS) | 1;
+    public static final long DIRECTORY_NODE = prefix(0) | 1;
     /// The prefixes below this one are left to snapshots of Cairn 0.2, whose prefix is their number.
     private static final int NAMED_PREFIX_MIN = 1 << 18;
 

@@ -9,7 +9,7 @@ import dev.cairn.transaction.items.Key;
 /// Shows a snapshot to the code that reads the live volume. It is for one thread that may wait: it reads missing blocks itself, and
 /// throws [CommittedItems.Unreadable] when it cannot.
 ///
-/// Nothing pins a snapshot. After reading file data, the caller makes sure that the snapshot still exists.
+/// A lease on a snapshot can end at any moment. So after reading, the caller makes sure that the snapshot still exists.
 public record SnapshotTx(CommittedItems committed, long seq, BlockDevice device, SpaceReport space, long volumeSeconds, int format)
         implements ReadTx, DataPin {
     @Override

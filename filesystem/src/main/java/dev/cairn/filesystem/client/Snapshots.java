@@ -2,9 +2,11 @@ package dev.cairn.filesystem.client;
 
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.client.HeldSnapshots.Lease;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
@@ -18,9 +20,11 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Optional;
+import java.util.function.BiConsumer;
 import java.util.function.Function;
 
-/// A mount's access to the volume's snapshots. Every method waits for the server, and may throw [Errno.Failure].
+/// A mount's access to the volume's snapshots. Every method may wait for the server, and may throw [Errno.Failure].
 public final class Snapshots {
     /// In the volume's root.
     public static final String DIRECTORY = ".snapshots";
@@ -28,6 +32,7 @@ public final class Snapshots {
     /// How a server of Cairn 0.2 refuses a cut.
     private static final String UNKNOWN_TO_OLD_SERVER = "the server does not know this request";
 
+    public final HeldSnapshots held = new HeldSnapshots();
     private final VolumeClient client;
     /// By snapshot number, the least recently used first. Guarded by itself.
     private final LinkedHashMap<Integer, RunSet> manifests = new LinkedHashMap<>(MANIFESTS_CACHED, 1, true);
@@ -37,9 +42,13 @@ public final class Snapshots {
     }
 
     public SnapshotList list(GetSnapshots.Builder asked) {
+        return get(asked.clearLease()).getSnapshots();
+    }
+
+    private ServerReply get(GetSnapshots.Builder asked) {
         // The server of an older volume may not know the question.
-        return operate(tx -> tx.format() < Formats.V3 ? SnapshotList.getDefaultInstance()
-                : tx.ask(ServerRequest.newBuilder().setGetSnapshots(asked)).getSnapshots());
+        return operate(tx -> tx.format() < Formats.V3 ? ServerReply.getDefaultInstance()
+                : tx.ask(ServerRequest.newBuilder().setGetSnapshots(asked)));
     }
 
     /// Oldest first.
@@ -63,43 +72,74 @@ public final class Snapshots {
     }
 
     private SnapshotsChanged ask(ChangeSnapshots change, boolean afterAllCommits) {
-        return operate(tx -> {
+        var changed = operate(tx -> {
             if (tx.format() < Formats.V3)
                 return SnapshotsChanged.newBuilder().setRefused("snapshots need format 3: run 'cairn upgrade DIR' first").build();
             if (afterAllCommits) tx.horizon();
             return tx.ask(ServerRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
         });
+        // The leases have an older count of changes.
+        held.clear();
+        return changed;
     }
 
-    /// ESTALE when the snapshot has been deleted.
+    /// Asks the server, whatever leases there are. ESTALE when the snapshot has been deleted.
     public SnapshotList require(int nr, boolean withManifest) {
         var found = list(GetSnapshots.newBuilder().setNr(nr).setManifest(withManifest));
         if (found.getSnapshotsCount() == 0) throw Errno.ESTALE.failure();
         return found;
     }
 
-    /// The volume as the snapshot has it, for the calling thread.
-    public ReadTx open(int nr) {
-        return openWithInfo(nr).view;
+    /// Empty if there is no such snapshot.
+    public Optional<Lease> lease(String name) {
+        return held.named(name, System.nanoTime()).or(() -> askForLease(GetSnapshots.newBuilder().setName(name)));
     }
 
-    public record Opened(ReadTx view, SnapshotInfo info) {}
+    /// Proves that the snapshot existed when this call began, or fails with ESTALE.
+    private Lease lease(int nr) {
+        return held.numbered(nr, System.nanoTime()).or(() -> askForLease(GetSnapshots.newBuilder().setNr(nr)))
+                .orElseThrow(Errno.ESTALE::failure);
+    }
 
-    public Opened openWithInfo(int nr) {
-        RunSet cached;
-        synchronized (manifests) {
-            cached = manifests.get(nr);
+    private Optional<Lease> askForLease(GetSnapshots.Builder asked) {
+        long askedNanos = System.nanoTime();
+        return held.answered(get(asked.setLease(true)), askedNanos);
+    }
+
+    /// Lets `reader` look at a snapshot. After ESTALE the caller must discard whatever `reader` has found.
+    public void read(int nr, BiConsumer<ReadTx, SnapshotInfo> reader) {
+        var info = lease(nr).snapshot();
+        try {
+            reader.accept(view(info), info);
+        } finally {
+            // This thread may have stood still while the snapshot was deleted and its blocks were reused. An error is void then, too.
+            lease(nr);
         }
-        var found = require(nr, cached == null);
-        var runs = cached != null ? cached : RunSet.of(found.getManifest());
+    }
+
+    /// The volume as the snapshot has it, for the calling thread. Unlike [#read], it leaves the last check to the caller.
+    public ReadTx open(int nr) {
+        return view(lease(nr).snapshot());
+    }
+
+    private ReadTx view(SnapshotInfo info) {
+        var runs = manifest(info.getNr());
+        return operate(tx -> tx.snapshot(runs, info.getSeq()));
+    }
+
+    private RunSet manifest(int nr) {
+        synchronized (manifests) {
+            var cached = manifests.get(nr);
+            if (cached != null) return cached;
+        }
+        var runs = RunSet.of(require(nr, true).getManifest());
         synchronized (manifests) {
             manifests.put(nr, runs);
             if (manifests.size() > MANIFESTS_CACHED) {
                 manifests.pollFirstEntry();
             }
         }
-        var info = found.getSnapshots(0);
-        return new Opened(operate(tx -> tx.snapshot(runs, info.getSeq())), info);
+        return runs;
     }
 
     /// As [#open], of the newest snapshot. Null when there is none.

@@ -28,6 +28,7 @@ final class AdminRestores {
             call.requireOperator();
         }
         reply.setSnapshotsChanged(call.request.calls.client.snapshots.change(change));
+        call.request.calls.kernelCache.attributesChanged(SnapshotNodes.DIRECTORY_NODE);
     }
 
     static void setGuard(AdminCall call, AdminReply.Builder reply) {

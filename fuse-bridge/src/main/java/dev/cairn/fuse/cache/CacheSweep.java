@@ -4,6 +4,7 @@ import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.fuse.transport.KernelCache;
+import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.mount.Operation;
 import java.time.Duration;
 import java.util.HashSet;
@@ -41,6 +42,7 @@ public record CacheSweep(KnownInodes known, Coherence coherence, KernelCache ker
 
     /// Returns the inodes that the kernel has forgotten just now, or whose replies it has not read yet.
     public Set<Long> dropAttributes() {
+        kernelCache.attributesChanged(SnapshotNodes.DIRECTORY_NODE);
         var late = new HashSet<Long>();
         known.forEachCached(ino -> {
             if (!kernelCache.attributesChanged(ino)) {

@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.proto.SavedMount;
+import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Tx;
 import java.io.IOException;
 import java.util.function.Consumer;
@@ -59,6 +60,8 @@ public final class KnownInodes {
             if ((state & CACHED) == 0) return;
             // A file's first READ may be on its way. Dropping pages waits for it, so it is served under the old lock.
             ((state & (PAGES | CUT)) != 0 || table.get(row, SIZE) > 0 ? pages : attributes).addLong(ino);
+            // The root has the mode of `.snapshots`.
+            if (ino == Inode.ROOT_INO) attributes.addLong(SnapshotNodes.DIRECTORY_NODE);
         }
 
         boolean isEmpty() {

@@ -62,12 +62,14 @@ final class ListingCall implements Call, DirectorySink {
         if (bytesMax < 0) throw Errno.EINVAL.failure();
     }
 
-    /// No lock says when the directory of snapshots changes, so the kernel does not cache its listing.
+    /// No lock says when the directory of snapshots changes, so the kernel does not cache its listing. Nor does it cache any on a
+    /// shared volume: a listing would outlast its names, and each of those would then cost a LOOKUP.
     static void open(Request request) {
         var buffer = request.buffer;
         request.calls.handles.directoryOpened(buffer.unique(), buffer.node());
         boolean searches = buffer.has(OPEN_BYTES) && searchesRoot(buffer, buffer.argU32(OPEN_FLAGS));
-        buffer.replyOpened(buffer.isAboutSnapshotsDirectory() ? 0 : FOPEN_KEEP_CACHE | (searches ? 0 : FOPEN_CACHE_DIR));
+        boolean cached = !searches && !request.calls.settings.cache().shared();
+        buffer.replyOpened(buffer.isAboutSnapshotsDirectory() ? 0 : FOPEN_KEEP_CACHE | (cached ? FOPEN_CACHE_DIR : 0));
     }
 
     /// To open the file handle of a directory, the kernel looks for its name in a listing of its parent. So this listing of the root

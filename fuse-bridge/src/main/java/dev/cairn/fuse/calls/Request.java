@@ -132,7 +132,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     private boolean handOver() {
         onReader = false;
         if (call instanceof CopyCall || buffer.opcode() == IOCTL) original = buffer.copy();
-        awaitedIno = buffer.node();
+        awaitedIno = buffer.kernelNode();
         calls.handles.users.add(awaitedIno, 1);
         if (blocksCallerOutsideListing()) calls.coherence.listingReplies.threadWaits(buffer.pid());
         try {

@@ -56,12 +56,15 @@ import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.client.HeldSnapshots.Lease;
 import dev.cairn.filesystem.client.Snapshots;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
@@ -69,7 +72,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.function.Function;
 
-/// Every request about `.snapshots` and what is below it. Each one waits for the server.
+/// Every request about `.snapshots` and what is below it. While the mount has a lease on the snapshot, none asks the server.
 final class SnapshotCall implements Call {
     static final byte[] DIRECTORY = Snapshots.DIRECTORY.getBytes(StandardCharsets.UTF_8);
     /// The cookies of `.` and `..` come before those of the snapshots.
@@ -135,7 +138,6 @@ final class SnapshotCall implements Call {
                     REMOVEXATTR -> throw Errno.EROFS.failure();
             default -> throw Errno.ENOSYS.failure();
         }
-        request.mayWait();
         if (!SnapshotNodes.isInSnapshot(node)) buffer.replyEntry(directory(true));
         else if (SnapshotNodes.nr(node) == 0) serveDirectory();
         else serveFile(SnapshotNodes.nr(node));
@@ -146,17 +148,28 @@ final class SnapshotCall implements Call {
         if (buffer.opcode() == OPEN) calls.handles.released(buffer.unique());
     }
 
-    // ---- the directory of snapshots. No lock says when it changes, so the kernel may cache neither its names nor its attributes.
+    // ---- the directory of snapshots. It exists while any lease lasts, and the root's lock covers its mode.
 
     private Inode directory(boolean onlyWithSnapshots) {
-        var list = calls.client.snapshots.list(GetSnapshots.newBuilder());
-        if (onlyWithSnapshots && list.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
-        var inode = live(SnapshotAccess::directory);
+        request.mayWait();
+        var lease = calls.client.snapshots.held.latest(System.nanoTime());
+        long changes = lease.map(Lease::changes).orElseGet(() -> {
+            var list = calls.client.snapshots.list(GetSnapshots.newBuilder());
+            if (onlyWithSnapshots && list.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
+            return list.getChanges();
+        });
+        var inode = live(tx -> {
+            calls.known.attributesGiven(Inode.ROOT_INO, 0);
+            return SnapshotAccess.directory(tx);
+        });
         inode.nlink = 1;
         inode.size = 0;
         // NFS clients and Samba keep a listing until the mtime changes.
-        inode.mtimeNsec = (int) list.getChanges();
-        buffer.inSnapshot(SnapshotNodes.prefix(0), SnapshotNodes.DIRECTORY_ST_INO, false);
+        inode.mtimeNsec = (int) changes;
+        buffer.inSnapshot(SnapshotNodes.prefix(0), SnapshotNodes.DIRECTORY_ST_INO);
+        long nanos = lease.map(held -> held.nanosLeft(System.nanoTime())).orElse(0L);
+        // A revoke cannot take back the attributes of an inode that the kernel is only about to learn of.
+        buffer.limitTimeouts(nanos, buffer.opcode() == LOOKUP ? 0 : nanos);
         return inode;
     }
 
@@ -165,6 +178,7 @@ final class SnapshotCall implements Call {
     }
 
     private void serveDirectory() {
+        request.mayWait();
         switch (buffer.opcode()) {
             case GETATTR -> buffer.replyAttributes(directory(false), false);
             case STATX -> buffer.replyStatx(directory(false));
@@ -182,7 +196,7 @@ final class SnapshotCall implements Call {
             }
             default -> {
                 if (!Ioctls.isAdmin(buffer)) throw Errno.ENOTTY.failure();
-                buffer.inSnapshot(0, 0, false);
+                buffer.inSnapshot(0, 0);
                 calls.admin.apply(request).serve();
             }
         }
@@ -193,14 +207,18 @@ final class SnapshotCall implements Call {
         if (Directories.isDot(name)) {
             buffer.replyEntry(directory(false));
         } else if (Directories.isDotDot(name)) {
-            buffer.inSnapshot(0, 0, false);
+            buffer.inSnapshot(0, 0);
+            buffer.limitTimeouts(0, 0);
             buffer.replyEntry(live(tx -> Attributes.get(tx, Inode.ROOT_INO)));
         } else {
-            var found = calls.client.snapshots.list(GetSnapshots.newBuilder().setName(new String(name, StandardCharsets.UTF_8)));
-            if (found.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
-            var info = found.getSnapshots(0);
-            buffer.inSnapshot(SnapshotNodes.prefix(info.getNr()), SnapshotNodes.stInoBits(info), false);
-            buffer.replyEntry(Attributes.get(calls.client.snapshots.open(info.getNr()), Inode.ROOT_INO));
+            var lease = calls.client.snapshots.lease(new String(name, StandardCharsets.UTF_8)).orElseThrow(Errno.ENOENT::failure);
+            calls.client.snapshots.read(lease.snapshot().getNr(), (view, info) -> {
+                var root = Attributes.get(view, Inode.ROOT_INO);
+                long nanos = lease.nanosLeft(System.nanoTime());
+                buffer.inSnapshot(SnapshotNodes.prefix(info.getNr()), SnapshotNodes.stInoBits(info));
+                buffer.limitTimeouts(nanos, nanos);
+                buffer.replyEntry(root);
+            });
         }
     }
 
@@ -222,9 +240,19 @@ final class SnapshotCall implements Call {
     // ---- the files of one snapshot
 
     private void serveFile(int nr) {
-        var opened = calls.client.snapshots.openWithInfo(nr);
-        var view = opened.view();
-        buffer.inSnapshot(SnapshotNodes.prefix(nr), SnapshotNodes.stInoBits(opened.info()), true);
+        if (buffer.opcode() == IOCTL || calls.client.snapshots.held.numbered(nr, System.nanoTime()).isEmpty()) request.mayWait();
+        else request.mayWaitForDevice();
+        try {
+            calls.client.snapshots.read(nr, this::serveFile);
+        } catch (Errno.Failure e) {
+            takeBack();
+            throw e;
+        }
+    }
+
+    private void serveFile(ReadTx view, SnapshotInfo info) {
+        int nr = info.getNr();
+        buffer.inSnapshot(SnapshotNodes.prefix(nr), SnapshotNodes.stInoBits(info));
         request.lookAt(view);
         switch (buffer.opcode()) {
             case READ -> request.replyPayload(new SnapshotRead(request, nr, view).read());

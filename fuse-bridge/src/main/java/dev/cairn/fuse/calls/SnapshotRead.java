@@ -78,11 +78,11 @@ final class SnapshotRead {
                 damaged = true;
             }
         }
-        calls.client.snapshots.require(nr, false);
         return end - offset;
     }
 
     private void recallDamaged(DeviceException why, long blockEnd) {
+        request.mayWait();
         report(why, SnapshotNodes.prefix(nr) | inode.ino);
         try {
             recall(inode.dataVersion, blockEnd);
@@ -92,6 +92,7 @@ final class SnapshotRead {
     }
 
     private void recall(long version, long offlineEnd) {
+        request.mayWait();
         long firstBlock = position / BLOCK;
         long endBlock = Math.ceilDiv(offlineEnd, BLOCK);
         var source = calls.recallFiles.open(view, inode, version, firstBlock, endBlock);

@@ -21,7 +21,8 @@ final class ReplyEncoder {
     private final CachePolicy cache;
     /// See [RequestBuffer#inSnapshot].
     long nodePrefix, inoPrefix;
-    boolean cacheable = true;
+    /// See [RequestBuffer#limitTimeouts].
+    long nameNanosMax = Long.MAX_VALUE, attributeNanosMax = Long.MAX_VALUE;
     /// See [RequestBuffer#trackNames].
     boolean namesTracked;
     private final LongPredicate mayHaveDirtyPages;
@@ -40,7 +41,7 @@ final class ReplyEncoder {
     int entry(MemorySegment out, long at, Inode inode, boolean changed) {
         put64(ENTRY_NODE, nodePrefix | inode.ino);
         put64(ENTRY_GENERATION, 0);         // inode numbers are never reused
-        valid(ENTRY_VALID, ENTRY_VALID_NSEC, nameNanos());
+        valid(ENTRY_VALID, ENTRY_VALID_NSEC, Math.min(nameNanosMax, nameNanos()));
         valid(ENTRY_ATTR_VALID, ENTRY_ATTR_VALID_NSEC, attributeNanos(inode, changed));
         attributes(ENTRY_ATTR, inode);
         return copy(out, at, ENTRY_BYTES);
@@ -75,11 +76,10 @@ final class ReplyEncoder {
 
     private long attributeNanos(Inode inode, boolean changed) {
         if (attributesUncached.test(inoPrefix | inode.ino)) return 0;
-        return changed ? cache.changedAttributeNanos() : cache.attributeNanos();
+        return Math.min(attributeNanosMax, changed ? cache.changedAttributeNanos() : cache.attributeNanos());
     }
 
     private void valid(int secondsAt, int nanosAt, long nanos) {
-        if (!cacheable) nanos = 0;
         put64(secondsAt, nanos / 1_000_000_000);
         put32(nanosAt, (int) (nanos % 1_000_000_000));
     }

@@ -97,7 +97,7 @@ public final class RequestBuffer implements DirectorySink {
         unique = in.get(U64, inAt + IN_UNIQUE);
         node = in.get(U64, inAt + IN_NODE);
         encoder.nodePrefix = encoder.inoPrefix = 0;
-        encoder.cacheable = true;
+        limitTimeouts(Long.MAX_VALUE, Long.MAX_VALUE);
         encoder.namesTracked = false;
         uid = in.get(U32, inAt + IN_UID);
         gid = in.get(U32, inAt + IN_GID);
@@ -128,16 +128,26 @@ public final class RequestBuffer implements DirectorySink {
     }
 
     /// From now on [#node] is a number within its snapshot, and the reply's inodes get these bits: see [SnapshotNodes].
-    public void inSnapshot(long nodePrefix, long inoPrefix, boolean cacheable) {
+    public void inSnapshot(long nodePrefix, long inoPrefix) {
         node = SnapshotNodes.ino(node);
         encoder.nodePrefix = nodePrefix;
         encoder.inoPrefix = inoPrefix;
-        encoder.cacheable = cacheable;
+    }
+
+    /// The kernel may cache the reply's names and attributes no longer than this, whatever the [CachePolicy] allows.
+    public void limitTimeouts(long nameNanos, long attributeNanos) {
+        encoder.nameNanosMax = nameNanos;
+        encoder.attributeNanosMax = attributeNanos;
+    }
+
+    /// As [#node] before [#inSnapshot].
+    public long kernelNode() {
+        return in.get(U64, inAt + IN_NODE);
     }
 
     /// Whether the request is about the directory that lists the snapshots.
     public boolean isAboutSnapshotsDirectory() {
-        long asked = in.get(U64, inAt + IN_NODE);
+        long asked = kernelNode();
         return SnapshotNodes.isInSnapshot(asked) && SnapshotNodes.nr(asked) == 0;
     }
 

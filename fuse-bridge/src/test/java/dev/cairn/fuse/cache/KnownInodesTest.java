@@ -2,6 +2,7 @@ package dev.cairn.fuse.cache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.transaction.SnapshotNodes;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -122,7 +123,7 @@ final class KnownInodesTest {
     @Test
     void the_kernel_knows_the_root_without_having_been_told() {
         known.namesGiven(1);
-        assertThat(known.takeCached(0, 1023).attributes.toLongArray()).containsExactly(1);
+        assertThat(known.takeCached(0, 1023).attributes.toLongArray()).containsExactly(1, SnapshotNodes.DIRECTORY_NODE);
     }
 
     /// Steps: 0 to 2 give, 3 forget one, 4 forget all, 5 unlink; on four inodes of two stripes.

@@ -6,6 +6,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.SlotNode;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
@@ -61,6 +62,9 @@ final class Cluster {
     private final Process world = new Process();
     final Follower follower;
     final SnapshotMaker snapshots;
+    /// The slots as they report themselves. One of them runs each server; without any, no snapshot is leased.
+    final List<SlotNode> slots = new ArrayList<>();
+    Omission omission = Omission.NONE;
     Server server;
     private long serverEnded;
     long now = SECOND;

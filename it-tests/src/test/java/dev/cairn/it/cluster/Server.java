@@ -4,6 +4,7 @@ import dev.cairn.proto.ProcessEnded;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SlotsHeard;
 import dev.cairn.quorum.server.core.ServerCore;
 import dev.cairn.quorum.server.decision.Decision;
 import dev.cairn.quorum.server.decision.ServerSettings;
@@ -27,6 +28,8 @@ final class Server extends Cluster.Process {
     private final List<Long> fenced = new ArrayList<>();
     private final Set<Long> givenUp = new HashSet<>();
     private final long formerEndedNanos;
+    /// As Cairn 0.6, it knows no leases on snapshots.
+    private boolean isOlder;
     private boolean busy = true;
 
     /// @param formerEndedNanos when the server before this one answered for the last time
@@ -40,7 +43,11 @@ final class Server extends Cluster.Process {
     void start() {
         cluster.soon(this, 200 * MILLI, () -> {
             for (var event : cluster.journal) state.apply(event);
-            var begun = core.startTerm(Cluster.GEOMETRY, 0, cluster.now);
+            isOlder = !cluster.slots.isEmpty()
+                    && !cluster.slots.get(cluster.random.nextInt(cluster.slots.size())).getHonoursSnapshotLeases();
+            // A term that seems to have begun earlier has no assumed lease left.
+            long earlierNanos = isOlder || cluster.omission == Omission.NEW_TERM_ASSUMES_LEASES ? 2000 * MILLI : 0;
+            var begun = core.startTerm(Cluster.GEOMETRY, 0, cluster.now - earlierNanos);
             core.leasesOlderBy(Duration.ofNanos(cluster.now - formerEndedNanos));
             carryOut(begun, List.of());
             cluster.at(cluster.now, this, this::tick);
@@ -51,10 +58,19 @@ final class Server extends Cluster.Process {
     private void tick() {
         if (!busy) carryOut(core.tick(cluster.now), List.of());
         cluster.at(cluster.now + ServerSettings.DEFAULT.tick().toNanos(), this, this::tick);
+        for (var slot : cluster.slots) {
+            var self = cluster.omission == Omission.ALL_SLOTS_HONOUR_LEASES
+                    ? slot.toBuilder().setHonoursSnapshotLeases(true).build() : slot;
+            var others = cluster.slots.stream().filter(other -> !other.equals(slot))
+                    .map(other -> other.toBuilder().clearHonoursSnapshotLeases().build()).toList();
+            heard(ServerRequest.newBuilder().setProtocol(ServerCore.PROTOCOL).setFsid(Cluster.FSID)
+                    .setSlotsHeard(SlotsHeard.newBuilder().setSelf(self).addAllRunning(others)).build());
+        }
     }
 
     void heard(ServerRequest request) {
-        inbox.add(request);
+        boolean missesLease = request.hasGetSnapshots() && (isOlder || cluster.omission == Omission.DELETION_WAITS_FOR_LEASES);
+        inbox.add(missesLease ? request.toBuilder().setGetSnapshots(request.getGetSnapshots().toBuilder().clearLease()).build() : request);
         next();
     }
 
@@ -101,6 +117,7 @@ final class Server extends Cluster.Process {
             }
             for (var event : decision.events()) {
                 committed(event, batch);
+                if (event.hasSnapshotDeleted()) cluster.snapshots.deleted.add(event.getSnapshotDeleted());
                 if (event.hasSnapshotCreated()) cluster.snapshots.check(event.getSnapshotCreated(), state, givenUp::contains);
             }
             if (!dead) done(decision);

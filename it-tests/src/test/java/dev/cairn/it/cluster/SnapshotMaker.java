@@ -18,7 +18,9 @@ import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.mount.Operation;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.function.LongPredicate;
@@ -35,6 +37,10 @@ final class SnapshotMaker extends Cluster.Process {
     private final Map<Object, Cluster.Process> waiting = new HashMap<>();
     private boolean scheduled;
     int checked;
+    /// The numbers of the snapshots whose deletion is in the journal.
+    final Set<Integer> deleted = new HashSet<>();
+    /// How long a snapshot stays that was made by hand.
+    Duration kept = Duration.ZERO;
 
     SnapshotMaker(Cluster cluster) {
         this.cluster = cluster;
@@ -61,7 +67,8 @@ final class SnapshotMaker extends Cluster.Process {
         ask(machine, ChangeSnapshots.newBuilder().setCut(ChangeSnapshots.Create.newBuilder().setName(name)), changed -> {
             // A mount that was given up asks again as a new one, perhaps for a snapshot that has been made.
             assertThat(changed.getRefused()).matches("|.*(exists already|more free metadata).*");
-            ask(machine, ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name)), _ -> {});
+            var delete = ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name));
+            cluster.at(cluster.now + kept.toNanos(), this, () -> ask(machine, delete, _ -> {}));
         });
     }
 

@@ -255,6 +255,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         adopted = null;
         core = new ServerCore(state, ServerSettings.DEFAULT, settings.devices()::capacity, System::currentTimeMillis,
                 () -> new SecureRandom().nextLong() | 1);
+        if (lease == AnswerLease.ALWAYS) core.expectNoOtherSlots();
         var started = core.startTerm(settings.geometry(), settings.slot(), System.nanoTime());
         var decision = journal.outlivesDirectMounts() ? started.then(core.directMountsEnded()) : started;
         core.leasesOlderBy(lease.sinceFormerAnswers());

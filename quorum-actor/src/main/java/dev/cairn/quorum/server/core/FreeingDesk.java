@@ -10,6 +10,7 @@ import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.function.BooleanSupplier;
 
 /// Agents that free data blocks when a volume is full, because an archive has the contents. While one does, who needs blocks waits instead
 /// of failing. Soft state: agents ask a new server again.
@@ -28,6 +29,7 @@ final class FreeingDesk {
     }
 
     private final ServerState state;
+    private final BooleanSupplier deletesSnapshot;
     private final Map<Long, Agent> agents = new HashMap<>();
     /// By rid, since when a mount has waited in vain for the blocks that another one has freed.
     private final Map<Long, Long> recalledNanos = new HashMap<>();
@@ -35,7 +37,8 @@ final class FreeingDesk {
     /// When blocks have become free, or there were too few for the first time.
     private long freedNanos;
 
-    FreeingDesk(ServerState state) {
+    FreeingDesk(ServerState state, BooleanSupplier deletesSnapshot) {
+        this.deletesSnapshot = deletesSnapshot;
         this.state = state;
     }
 
@@ -59,7 +62,8 @@ final class FreeingDesk {
         boolean recalls = grant.getDataLow() && anotherMountHasFreed(rid);
         if (!recalls || grant.getDataCount() > 0) recalledNanos.remove(rid);
         boolean returns = recalls && nowNanos - recalledNanos.computeIfAbsent(rid, _ -> nowNanos) < PATIENCE.toNanos();
-        return grant.setDataComes(comes(nowNanos) || returns || (grant.getDataLow() && state.pools().dataSnapshots().isFreeing())).build();
+        boolean fromSnapshot = deletesSnapshot.getAsBoolean() || state.pools().dataSnapshots().isFreeing();
+        return grant.setDataComes(comes(nowNanos) || returns || (grant.getDataLow() && fromSnapshot)).build();
     }
 
     /// Only blocks that a mount has freed keep its share above the target. It gives them back when another mount is short.

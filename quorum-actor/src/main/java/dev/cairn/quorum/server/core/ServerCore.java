@@ -66,6 +66,7 @@ public final class ServerCore {
     private final HandoverDesk handovers = new HandoverDesk();
     /// A program has asked for a file lock before all mounts had said what they hold.
     private boolean fileLockAsked;
+    private boolean isOnlySlot;
     private long lastPushes;
 
     /// For a volume that does not grow.
@@ -94,15 +95,16 @@ public final class ServerCore {
         fileLocks = new FileLockDesk(wanted -> ParkingDesk.reserves(state, wanted));
         parking = new ParkingDesk(state, fileLocks, openFiles);
         archive = new ArchiveDesk(rid -> state.mounts().get(rid).nodeId);
-        freeing = new FreeingDesk(state);
         merges = new MergeDesk(state, validator, manifest);
         reading = new StateReading(state);
         clock = new ServerClock(state, timeOfDay);
         nodes = new NodeTable(state, settings);
+        var snapshotLeases = new SnapshotLeases(settings.leaseGrace(), () -> isOnlySlot || nodes.allHonourSnapshotLeases());
+        freeing = new FreeingDesk(state, snapshotLeases::isDeleting);
         leases = new LeaseDesk(state, settings, lockTable, nodes);
         chunks = new ChunkDesks(state, settings, leases::lives, leases::isHeard, nodes, timeOfDay);
         size = new SizeDesk(state, capacity, chunks.mirror);
-        snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0);
+        snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0, snapshotLeases);
         formats = new FormatDesk(state, chunks.mirror);
         cuts = new CutDesk(state, snapshots, leases, lockTable, horizon, formats, clock);
         totals = new TotalsDesk(state);
@@ -129,7 +131,7 @@ public final class ServerCore {
         formats.startTerm(draft, geometry);
         state.takeDelta();     // what the replay collected
         draft.skipReservedSeqs();
-        snapshots.startTerm();
+        snapshots.startTerm(nowNanos);
         locks.startTerm(draft);
         leases.startTerm(nowNanos);
         parking.startTerm(leases, nowNanos);
@@ -154,6 +156,7 @@ public final class ServerCore {
     }
 
     public Decision decide(ServerRequest request, long nowNanos) {
+        snapshots.expireLeases(draft, nowNanos);
         if (request.getProtocol() != PROTOCOL)
             draft.refuse(request, Refused.Kind.WRONG_PROTOCOL, "protocol %d, the server speaks %d".formatted(request.getProtocol(), PROTOCOL));
         else if (request.getFsid() != state.geometry().getFsid())
@@ -191,6 +194,11 @@ public final class ServerCore {
     /// For a server whose process has opened the disks itself, so that no node reports them.
     public void expectNoDiskReports() {
         chunks.devices.expectNoReports();
+    }
+
+    /// For the server of a volume's only slot, which sends no reports and has no successor elsewhere.
+    public void expectNoOtherSlots() {
+        isOnlySlot = true;
     }
 
     /// The disks may have been recovered elsewhere, and none of them would show this change to the rule of histories. The mount asks again.
@@ -248,8 +256,7 @@ public final class ServerCore {
                     ofMount(request, nowNanos, () -> archive.heard(draft, request, nowNanos));
             case AWAIT_FULL -> ofMount(request, nowNanos, () -> freeing.heard(request, nowNanos));
             case CUT_STEP_DONE -> ofMount(request, nowNanos, () -> cuts.reported(draft, request));
-            case GET_SNAPSHOTS -> ofMount(request, nowNanos,
-                    () -> draft.reply(request, ServerReply.newBuilder().setSnapshots(snapshots.list(request.getGetSnapshots()))));
+            case GET_SNAPSHOTS -> ofMount(request, nowNanos, () -> draft.reply(request, snapshots.list(request.getGetSnapshots(), nowNanos)));
 
             case COMMIT_LOG -> once(request, nowNanos, () -> commits.commit(draft, request, request.getCommitLog(), nowNanos));
             case REFILL -> once(request, nowNanos, () -> commits.refill(draft, rid, nr, request.getRefill(), nowNanos));
@@ -317,6 +324,7 @@ public final class ServerCore {
             leases.fenceAll(draft, nowNanos);
             handovers.fenceAll(draft, nowNanos);
         }
+        snapshots.expireLeases(draft, nowNanos);
         snapshots.reclaim(draft);
         chunks.tick(draft, nowNanos);
         mounts.endFenced(draft);
@@ -383,16 +391,17 @@ public final class ServerCore {
 
     private void changeSnapshots(ServerRequest request, long nowNanos) {
         var change = request.getChangeSnapshots();
-        if (!change.hasCreate() && !change.hasCut()) {
+        if (!change.hasCreate() && !change.hasCut() && !change.hasDelete()) {
             once(request, nowNanos, () -> draft.keepAndReply(request,
-                    ServerReply.newBuilder().setSnapshotsChanged(snapshots.change(draft, change, clock.now(nowNanos).getUnixSeconds()))));
+                    ServerReply.newBuilder().setSnapshotsChanged(snapshots.change(draft, change))));
             return;
         }
-        // Not `once`: the mount may make any number of commits while this request waits. The name keeps a repeat from making a second one.
+        // Not `once`: the mount may make any number of commits while this request waits. The desks recognise a repeat.
         ofMount(request, nowNanos, () -> {
             var kept = state.mounts().get(request.getRid()).kept(request.getRequestNr());
-            if (kept == null) cuts.ask(draft, request);
-            else repeat(request.getRid(), request.getRequestNr(), kept);
+            if (kept != null) repeat(request.getRid(), request.getRequestNr(), kept);
+            else if (change.hasDelete()) snapshots.deleteNamed(draft, request, clock.now(nowNanos).getUnixSeconds());
+            else cuts.ask(draft, request);
         });
     }
 

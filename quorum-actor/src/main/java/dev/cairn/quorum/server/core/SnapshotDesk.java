@@ -6,6 +6,8 @@ import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.Extent;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
@@ -37,14 +39,19 @@ final class SnapshotDesk {
 
     private final ServerState state;
     private final LongSupplier horizon;
+    private final SnapshotLeases leases;
+    private int lastNrBeforeTerm;
     private String trouble = "";
 
-    SnapshotDesk(ServerState state, LongSupplier horizon) {
+    SnapshotDesk(ServerState state, LongSupplier horizon, SnapshotLeases leases) {
+        this.leases = leases;
         this.state = state;
         this.horizon = horizon;
     }
 
-    void startTerm() {
+    void startTerm(long nowNanos) {
+        lastNrBeforeTerm = state.snapshots().lastNr();
+        state.snapshots().all().forEach(info -> leases.assumeGranted(info.getNr(), nowNanos));
         state.pools().limitDeletions(RECLAIMED_EXTENTS_PER_STEP);
     }
 
@@ -55,13 +62,16 @@ final class SnapshotDesk {
         if (state.pools().dataFree().blocks() > freeBlocks) draft.pushGrowth();
     }
 
-    SnapshotList list(GetSnapshots asked) {
+    ServerReply.Builder list(GetSnapshots asked, long nowNanos) {
         var table = state.snapshots();
         var list = SnapshotList.newBuilder().setSchedule(table.schedule()).setChanges(2L * table.lastNr() - table.count());
         table.all().filter(info -> selects(asked, info)).limit(PAGE_ROWS)
                 .forEach(info -> list.addSnapshots(asked.getSizes() ? table.withSizes(info) : info));
         if (asked.getManifest() && list.getSnapshotsCount() > 0) list.setManifest(table.manifest(list.getSnapshots(0).getNr()));
-        return list.build();
+        var reply = ServerReply.newBuilder().setSnapshots(list);
+        if (asked.getLease() && list.getSnapshotsCount() > 0)
+            reply.setSnapshotLeaseMillis((int) leases.grant(list.getSnapshots(0).getNr(), nowNanos).toMillis());
+        return reply;
     }
 
     private static boolean selects(GetSnapshots asked, SnapshotInfo info) {
@@ -76,13 +86,12 @@ final class SnapshotDesk {
                 .flatMap(extent -> kept.within(extent.start(), extent.end(), Integer.MAX_VALUE).stream()).toList());
     }
 
-    /// Carries out every change but a creation, which needs a cut: see [CutDesk].
-    SnapshotsChanged change(DecisionDraft draft, ChangeSnapshots change, long nowSeconds) {
+    /// Carries out a change that never waits. A creation needs a cut ([CutDesk]), and a deletion the end of all leases ([#deleteNamed]).
+    SnapshotsChanged change(DecisionDraft draft, ChangeSnapshots change) {
         if (state.format() < Formats.V3) return refused(NEEDS_FORMAT);
         return switch (change.getBodyCase()) {
-            case DELETE -> deleteNamed(draft, change.getDelete(), nowSeconds);
             case SCHEDULE -> schedule(draft, change.getSchedule());
-            case CREATE, CUT -> throw new IllegalArgumentException("a snapshot without a cut");
+            case CREATE, CUT, DELETE -> throw new IllegalArgumentException(change.getBodyCase() + " may have to wait");
             case BODY_NOT_SET -> refused("the server does not know this request: upgrade its node");
         };
     }
@@ -126,20 +135,50 @@ final class SnapshotDesk {
                 .filter(prefix -> state.snapshots().all().noneMatch(other -> other.getInoPrefix() == prefix)).findFirst().orElseThrow();
     }
 
-    private SnapshotsChanged deleteNamed(DecisionDraft draft, ChangeSnapshots.Delete delete, long nowSeconds) {
+    /// The answer comes when the snapshot has gone.
+    void deleteNamed(DecisionDraft draft, ServerRequest request, long nowSeconds) {
+        if (leases.isWaiting(request)) return;
+        var delete = request.getChangeSnapshots().getDelete();
+        // A request so old has waited under a former server, or has lost its answer. It cannot mean a later snapshot of the same name.
+        boolean isOld = state.mounts().get(request.getRid()).forgotten(request.getRequestNr());
         var found = state.snapshots().named(delete.getName());
-        var refusal = SnapshotTable.againstDeleting(delete.getName(), found, delete.getForce(), state.geometry().getCompliance(),
-                nowSeconds);
-        if (refusal.isPresent()) return refused(refusal.get());
-        var info = found.orElseThrow();
-        var deleted = state.snapshots().withSizes(info);
-        delete(draft, info);
-        return SnapshotsChanged.newBuilder().setSnapshot(deleted).build();
+        var refusal = state.format() < Formats.V3 ? Optional.of(NEEDS_FORMAT)
+                : SnapshotTable.againstDeleting(delete.getName(), found, delete.getForce(), state.geometry().getCompliance(), nowSeconds);
+        if (refusal.isPresent()) {
+            answer(draft, request, refused(refusal.get()));
+        } else if (isOld && found.orElseThrow().getNr() > lastNrBeforeTerm) {
+            answer(draft, request, refused("the request was delayed, and snapshot " + delete.getName() + " may be a newer one: try again"));
+        } else {
+            delete(draft, found.orElseThrow(), request);
+        }
     }
 
-    private static void delete(DecisionDraft draft, SnapshotInfo info) {
-        draft.emit(ServerEvent.newBuilder().setSnapshotDeleted(info.getNr()));
+    /// Every deletion begins here. A snapshot that nobody has read lately goes at once.
+    private void delete(DecisionDraft draft, SnapshotInfo info, ServerRequest... waiting) {
+        boolean begins = !leases.isDeleting(info.getNr());
+        leases.beginDeletion(info.getNr(), List.of(waiting));
+        if (!leases.isLeased(info.getNr())) finishDeletion(draft, info.getNr());
+        // The mounts of a full volume learn that blocks are on their way, so their writers wait.
+        else if (begins) draft.pushGrowth();
+    }
+
+    void expireLeases(DecisionDraft draft, long nowNanos) {
+        for (int nr : leases.expire(nowNanos)) finishDeletion(draft, nr);
+    }
+
+    private void finishDeletion(DecisionDraft draft, int nr) {
+        var waiting = leases.endDeletion(nr);
+        var deleted = SnapshotsChanged.newBuilder();
+        var info = state.snapshots().all().filter(other -> other.getNr() == nr).findAny().orElseThrow();
+        if (!waiting.isEmpty()) deleted.setSnapshot(state.snapshots().withSizes(info));
+        draft.emit(ServerEvent.newBuilder().setSnapshotDeleted(nr));
         draft.pushGrowth();
+        waiting.forEach(request -> answer(draft, request, deleted.build()));
+    }
+
+    private void answer(DecisionDraft draft, ServerRequest request, SnapshotsChanged changed) {
+        if (state.mounts().containsKey(request.getRid()))
+            draft.keepAndReply(request, ServerReply.newBuilder().setSnapshotsChanged(changed));
     }
 
     private static SnapshotsChanged schedule(DecisionDraft draft, SnapshotSchedule wanted) {
@@ -166,7 +205,7 @@ final class SnapshotDesk {
             makeRoom(draft, period, nowSeconds);
             var name = period.nameAt(nowSeconds);
             var obstacle = obstacle(name);
-            obstacle.ifPresent(why -> trouble = "cannot make " + name + ": " + why);
+            if (!leases.isDeleting()) obstacle.ifPresent(why -> trouble = "cannot make " + name + ": " + why);
             wanted |= obstacle.isEmpty();
         }
         return wanted;
@@ -197,6 +236,8 @@ final class SnapshotDesk {
         var table = state.snapshots();
         var made = table.scheduled(period);
         for (var info : made) {
+            // The deletion that waits may make enough room.
+            if (leases.isDeleting()) return;
             boolean hasRoom = missingBlocks() <= 0 && table.count() < SNAPSHOTS_MAX;
             if (hasRoom || period.between(info.getCreatedSeconds(), nowSeconds) < period.kept(table.schedule())) return;
             if (info.equals(made.getLast()) && table.withSizes(info).getUniqueMetadataBlocks() < missingBlocks()) return;

@@ -21,6 +21,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /// The server's table of who is alive, with or without a slot. Reports and ticks go in, and these verdicts follow:
 ///
@@ -62,6 +63,8 @@ public final class NodeTable {
     private final Map<Miss, Span> misses = new HashMap<>();
     /// For each expelled machine, the one that stays in its place.
     private final Map<String, String> expelled = new TreeMap<>();
+    /// The slots that the latest report has named. The table also has those that were removed.
+    private Set<SlotId> reportedSlots = Set.of();
     private long ticks;
 
     public NodeTable(ServerState state, ServerSettings settings) {
@@ -76,6 +79,8 @@ public final class NodeTable {
     public void heard(DecisionDraft draft, SlotsHeard report) {
         var self = report.getSelf().getNodeId();
         machineTicks.put(self, ticks);
+        reportedSlots = Stream.of(List.of(report.getSelf()), report.getRunningList(), report.getSilentList()).flatMap(List::stream)
+                .map(SlotId::of).collect(Collectors.toSet());
         runs(draft, report.getSelf());
         report.getRunningList().forEach(other -> runs(draft, known(other)));
         report.getSilentList().forEach(other -> record(draft, known(other)));
@@ -131,6 +136,12 @@ public final class NodeTable {
 
     public List<MountsSeen.Slot> slots() {
         return nodes.values().stream().map(node -> MountsSeen.Slot.newBuilder().setNode(node).setDead(isDead(node)).build()).toList();
+    }
+
+    /// Whether every slot that could be the next server would wait for this server's leases on snapshots.
+    public boolean allHonourSnapshotLeases() {
+        return !reportedSlots.isEmpty() && nodes.values().stream().filter(node -> reportedSlots.contains(SlotId.of(node)) || !isDead(node))
+                .allMatch(SlotNode::getHonoursSnapshotLeases);
     }
 
     public boolean isExpelled(String nodeId) {

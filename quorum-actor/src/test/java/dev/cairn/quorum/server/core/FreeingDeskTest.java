@@ -19,7 +19,7 @@ class FreeingDeskTest {
     private static final long MOUNT = 1, WAITER = 7;
 
     private final ServerState state = new ServerState();
-    private final FreeingDesk desk = new FreeingDesk(state);
+    private final FreeingDesk desk = new FreeingDesk(state, () -> false);
     private long now = 1_000_000_000_000L;
 
     @BeforeEach

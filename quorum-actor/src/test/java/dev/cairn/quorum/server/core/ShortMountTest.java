@@ -12,7 +12,7 @@ class ShortMountTest {
     private static final long SHORT = 8;
 
     private final PlacedVolume volume = new PlacedVolume(PlacedVolume.GIB);
-    private final FreeingDesk freeing = new FreeingDesk(volume.state);
+    private final FreeingDesk freeing = new FreeingDesk(volume.state, () -> false);
 
     ShortMountTest() {
         volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(SHORT).setNodeId("b")));

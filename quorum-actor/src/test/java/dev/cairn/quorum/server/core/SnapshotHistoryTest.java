@@ -30,6 +30,7 @@ class SnapshotHistoryTest {
     private record Blocks(BitSet metadata, BitSet data) {}
 
     private final TreeMap<String, Blocks> model = new TreeMap<>();
+    private final SnapshotLeases leases = new SnapshotLeases(Duration.ofSeconds(1), () -> true);
     private ScriptedMounts volume = new ScriptedMounts(1);
 
     private static BitSet bits(List<Extent> extents) {
@@ -60,6 +61,7 @@ class SnapshotHistoryTest {
             assertThat(ticks).isLessThan(60);
             volume.tick(1);
         }
+        if (change.hasDelete()) return volume.again(request.build()).getSnapshotsChanged();
         change(delete(change.getCreate().getName(), true));
         return change(change);
     }
@@ -162,8 +164,9 @@ class SnapshotHistoryTest {
 
     /// Runs the schedule once, and returns the names of all snapshots.
     private List<String> tick(Instant time) {
-        var desk = new SnapshotDesk(volume.state, () -> 0);
+        var desk = new SnapshotDesk(volume.state, () -> 0, leases);
         var draft = new DecisionDraft(volume.state);
+        desk.expireLeases(draft, Duration.between(Instant.EPOCH, time).toNanos());
         if (desk.tick(draft, time.getEpochSecond())) desk.createScheduled(draft, "", time.getEpochSecond());
         volume.journal.addAll(draft.take().events());
         return volume.state.snapshots().all().map(SnapshotInfo::getName).toList();
@@ -245,6 +248,19 @@ class SnapshotHistoryTest {
         tick("2026-12-25T10:00");
         assertThat(tick("2026-12-25T11:00")).filteredOn(name -> name.startsWith("hourly"))
                 .containsExactly("hourly-2026-12-25T10", "hourly-2026-12-25T11");
+    }
+
+    @Test
+    void while_a_leased_snapshot_is_about_to_make_room_no_other_one_goes() {
+        newVolume();
+        for (int n = 3; n < SnapshotDesk.SNAPSHOTS_MAX; n++) change(create("s" + n, 0));
+        schedule(3, 0, 0);
+        for (int hour = 0; hour < 3; hour++) tick(Instant.EPOCH.plus(Duration.ofHours(hour)));
+        var later = Duration.ofHours(9);
+        leases.grant(volume.state.snapshots().named("hourly-1970-01-01T00").orElseThrow().getNr(), later.toNanos());
+        assertThat(tick(Instant.EPOCH.plus(later))).endsWith("hourly-1970-01-01T00", "hourly-1970-01-01T01", "hourly-1970-01-01T02");
+        assertThat(tick(Instant.EPOCH.plus(later).plusSeconds(2))).filteredOn(name -> name.startsWith("hourly"))
+                .containsExactly("hourly-1970-01-01T01", "hourly-1970-01-01T02", "hourly-1970-01-01T09");
     }
 
     private long missingBlocks() {
