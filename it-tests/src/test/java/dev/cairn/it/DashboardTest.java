@@ -129,7 +129,7 @@ class DashboardTest {
 
     // Something of everything that the dashboard draws: requests, commits, reads that hit and miss the cache.
     private static void work() {
-        TestVolume.shell("cd '" + volume.mount + "'; mkdir work; for n in $(seq 50); do echo $n > work/$n; done; cat work/* > /dev/null; ls -l work > /dev/null");
+        TestVolume.shell("cd '" + volume.mount + "'; mkdir -p work; for n in $(seq 50); do echo $n > work/$n; done; cat work/* > /dev/null; ls -l work > /dev/null").orFail();
         volume.sync();
     }
 

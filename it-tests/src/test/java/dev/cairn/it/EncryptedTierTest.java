@@ -86,7 +86,7 @@ class EncryptedTierTest {
             run("cairn " + RecoveryPage.text("cairn tier add --key KEY TIER STORE DIR", "second.key", "cold", "./disk/cold", "b")).orFail();
             run("cairn " + RecoveryPage.text("cairn tier restore TIER DIR", "cold", "b")).orFail();
             run("""
-                    diff -r --no-dereference tree out/tree; diff <(facts .) <(facts out)
+                    diff -r --no-dereference tree out/tree; facts . >want; facts out >got; [ -s want ]; diff want got
                     [ $(stat -c %%b out/tree/secret-sparse) -lt 1000 ]
                     "$CAIRN" %s & trap "kill $!" EXIT
                     diff -r --no-dereference tree b/tree

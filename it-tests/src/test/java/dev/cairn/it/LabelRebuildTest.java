@@ -23,7 +23,7 @@ class LabelRebuildTest {
         var lost = disks.subList(0, 2);
         var before = lost.stream().map(disk -> Disk.labelAt(disk).orElseThrow().data()).toList();
         TestVolume.shell("""
-                cd '%s/state0' && mv disk.img was && mv disk2.img disk.img && mv was disk2.img
+                cd '%s/state0'; mv disk.img was; mv disk2.img disk.img; mv was disk2.img
                 for disk in disk*.img; do dd if=/dev/zero of=$disk bs=1M count=1 conv=notrunc; done""".formatted(dir)).orFail();
 
         var rebuilt = LabelRebuild.run(new StateDirectory(dir.resolve("state0")), disks, new LabelRebuild.Options(false, false, _ -> {}));

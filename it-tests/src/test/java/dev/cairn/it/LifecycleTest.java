@@ -253,12 +253,12 @@ class LifecycleTest {
                 cd '%s'
                 git clone -q --no-hardlinks '%s' clone
                 git -C clone fsck --strict
-                git -C clone status --porcelain > changes; ! [ -s changes ]
+                git -C clone status --porcelain > changes; diff /dev/null changes
                 mkdir unpacked
                 git -C clone archive HEAD | tar -x -C unpacked
                 rsync -a unpacked/ copied/
                 diff -r unpacked copied
-                rsync -anic unpacked/ copied/ > differences; ! [ -s differences ]
+                rsync -anic unpacked/ copied/ > differences; diff /dev/null differences
                 git -C clone gc -q --prune=now
                 git -C clone fsck --strict
                 """.formatted(mount, TestVolume.repositoryRoot())).orFail();

@@ -120,7 +120,7 @@ class RepairTest {
             assertThat(check(volume, "--repair", "--yes").err()).contains("stopped volume");
             assertThat(shell(volume, readable)).isEqualTo("3000\n");
             assertThat(shell(volume, "find d? -perm 600").lines()).isNotEmpty().containsExactlyInAnyOrderElementsOf(named);
-            assertThat(TestVolume.cairn("status", "--state", volume.state.toString()).out()).doesNotContain("damaged");
+            assertThat(TestVolume.cairn("status", "--state", volume.state.toString()).out()).contains("health").doesNotContain("damaged");
             shell(volume, "rm -r d?; echo text >new");
             TestVolume.cairn("check", volume.mount.toString()).orFail();
         }

@@ -52,7 +52,7 @@ class ToolsTest {
     // Everything about every file: kind, mode, owner, links, size, mtime, name, target; ACLs and attributes; contents.
     private static final String LISTING = """
             listing() {
-                (cd "$1"
+                (set -o pipefail; cd "$1"
                  find . -printf '%y %m %U %G %n %s %T@ %p %l\\n' | sed 's/^d \\(\\S* \\S* \\S* \\S*\\) \\S*/d \\1 -/' | sort
                  find . ! -type l -print0 | sort -z | xargs -0 getfacl -Pn | grep -v '^$'
                  find . -print0 | sort -z | xargs -0 getfattr -hd -m - | grep -v '^$'
@@ -78,7 +78,7 @@ class ToolsTest {
                     [ $(stat -c %b $copy/holes) -le 64 ] || { echo "$copy/holes: $(stat -c %b $copy/holes) sectors"; exit 1; }
                     [ $copy/random -ef $copy/second-name ]
                 done
-                [ -z "$(rsync -aHAXSnic --numeric-ids --delete tree/ from-rsync/)" ]
+                rsync -aHAXSnic --numeric-ids --delete tree/ from-rsync/ > got; diff /dev/null got
                 """);
         // The same after everything was forgotten, by a node that was killed.
         volume.sync();

@@ -7,7 +7,7 @@ step() { echo "== $SECONDS s: $*"; }
 await() { local end=$((SECONDS + 120)); until "$@"; do [ $SECONDS -lt $end ]; sleep 0.5; done; }
 attach() { loops+=("$(losetup -f --show "$1")"); }
 shows() { "$cairn" status --state "$S" | grep "$1"; }
-lacks() { ! shows "$1" >/dev/null; }
+lacks() { shows . >status && ! grep -q "$1" status; }
 refused() { "$cairn" restart --timeout 1 --state "$S" "${@:2}" 2>&1 | tee -a said | grep "not restarted: .*$1"; }
 clean_up() {
     kill -CONT $backing
