@@ -33,6 +33,7 @@
     <project.build.outputTimestamp>2026-11-22T00:00:00Z</project.build.outputTimestamp>
     <!-- Only the node is shipped, so only it has an SBOM. -->
     <cyclonedx.skip>true</cyclonedx.skip>
+    <excludedGroups>slow</excludedGroups>
 
     <scala.binary>2.13</scala.binary>
     <pekko.version>1.7.0</pekko.version>
@@ -67,6 +68,8 @@
 
     <!-- What every JVM of Cairn is started with; the manifest of the node JAR grants native access by itself. -->
     <cairn.jvm.args>--enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow --add-exports=java.base/jdk.internal.misc=ALL-UNNAMED</cairn.jvm.args>
+    <cairn.test.jvm.args>"@${project.basedir}/../it-tests/quick-jvm-options"</cairn.test.jvm.args>
+    <maven.test.redirectTestOutputToFile>true</maven.test.redirectTestOutputToFile>
   </properties>
 
   <dependencyManagement>
@@ -150,15 +153,17 @@
         <plugin>
           <artifactId>maven-surefire-plugin</artifactId><version>3.5.6</version>
           <configuration>
-            <argLine>${cairn.jvm.args} -Xmx3g</argLine>
+            <argLine>${cairn.jvm.args} -Xmx3g ${cairn.test.jvm.args}</argLine>
+            <includes><include>**/*Test.java</include></includes>
             <!-- No test may ask a cloud's metadata service for credentials. -->
             <environmentVariables><AWS_EC2_METADATA_DISABLED>true</AWS_EC2_METADATA_DISABLED></environmentVariables>
-            <systemPropertyVariables>
-              <jqwik.database>${project.build.directory}/jqwik-database</jqwik.database>
-            </systemPropertyVariables>
           </configuration>
         </plugin>
-        <plugin><artifactId>maven-jar-plugin</artifactId><version>3.4.2</version></plugin>
+        <plugin>
+          <artifactId>maven-jar-plugin</artifactId><version>3.4.2</version>
+          <!-- The node's JAR is made of these, and the tests need it. -->
+          <executions><execution><id>default-jar</id><phase>process-classes</phase></execution></executions>
+        </plugin>
         <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version></plugin>
         <!-- deploy/package calls it for the SBOM. -->
         <plugin>
@@ -181,9 +186,20 @@
         <executions>
           <execution>
             <!-- Maven prints the id in the line that says what failed, so it says what to do. -->
-            <id>Cairn needs a JDK 25 or newer: install one, for example the package temurin-25-jdk or openjdk-25-jdk</id>
+            <id>Cairn needs a JDK 25 or newer: ./cairn java-home says how to install one</id>
             <goals><goal>select-jdk-toolchain</goal></goals>
             <configuration><version>[25,)</version></configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <!-- Writes down the class paths that ./test and lint/run need. -->
+      <plugin>
+        <artifactId>maven-dependency-plugin</artifactId>
+        <executions>
+          <execution>
+            <phase>prepare-package</phase>
+            <goals><goal>build-classpath</goal></goals>
+            <configuration><outputFile>${project.build.directory}/test.classpath</outputFile></configuration>
           </execution>
         </executions>
       </plugin>
@@ -192,22 +208,21 @@
 
   <profiles>
     <profile>
-      <!-- Writes down the class paths that ./test and lint/run need. -->
-      <id>classpaths</id>
-      <build>
-        <plugins>
-          <plugin>
-            <artifactId>maven-dependency-plugin</artifactId>
-            <executions>
-              <execution>
-                <phase>process-test-classes</phase>
-                <goals><goal>build-classpath</goal></goals>
-                <configuration><outputFile>${project.build.directory}/test.classpath</outputFile></configuration>
-              </execution>
-            </executions>
-          </plugin>
-        </plugins>
-      </build>
+      <!-- Adds the slow tests. They leave threads behind, so each class gets its own JVM. -->
+      <id>slow</id>
+      <properties><excludedGroups/><reuseForks>false</reuseForks></properties>
+    </profile>
+    <profile>
+      <!-- A test that is named runs whether it is slow or not, in whichever module it is. -->
+      <id>named-tests</id>
+      <activation><property><name>test</name></property></activation>
+      <properties><excludedGroups/><surefire.failIfNoSpecifiedTests>false</surefire.failIfNoSpecifiedTests></properties>
+    </profile>
+    <profile>
+      <!-- The long forms take hours, which repays the optimising compiler. -->
+      <id>long-forms</id>
+      <activation><property><name>cairn.long</name></property></activation>
+      <properties><cairn.test.jvm.args>-Djunit.jupiter.execution.timeout.default=12h</cairn.test.jvm.args></properties>
     </profile>
     <profile>
       <!-- Fetches the tools for the coverage report of ./test. -->

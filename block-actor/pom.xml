@@ -31,7 +31,7 @@
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
         <executions>
-          <!-- SimulatedDevice, SimulatedGate and TestPorts, for other modules' tests. Also with -Dmaven.test.skip: Maven resolves their dependencies all the same. -->
+          <!-- Stand-ins and settings, for other modules' tests. Also with -Dmaven.test.skip: Maven resolves their dependencies all the same. -->
           <execution>
             <goals><goal>test-jar</goal></goals>
             <configuration>
@@ -39,6 +39,7 @@
               <includes>
                 <include>**/simulated/*</include><include>**/TestPorts*</include><include>**/SimulatedGate*</include>
                 <include>**/ImpatientWorkers*</include><include>**/TestSeeds*</include>
+                <include>dev/cairn/testing/*</include><include>META-INF/services/*</include><include>junit-platform.properties</include>
               </includes>
               <excludes><exclude>**/simulated/*Test*</exclude></excludes>
             </configuration>

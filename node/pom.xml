@@ -9,8 +9,7 @@
   <properties>
     <cairn.aot.skip>false</cairn.aot.skip>
     <cyclonedx.skip>false</cyclonedx.skip>
-    <!-- The launcher sets both: it makes the JAR before the test phases, and renames it when it is complete. -->
-    <cairn.jar.phase>package</cairn.jar.phase>
+    <!-- The launcher sets another name, and renames the JAR when it is complete. -->
     <cairn.jar.name>cairn-node.jar</cairn.jar.name>
   </properties>
   <dependencies>
@@ -40,28 +39,17 @@
         <executions>
           <execution>
             <id>old-jar</id>
-            <phase>prepare-package</phase>
+            <phase>process-classes</phase>
             <goals><goal>clean</goal></goals>
             <configuration>
               <excludeDefaultDirectories>true</excludeDefaultDirectories>
               <filesets>
                 <fileset>
                   <directory>${project.build.directory}</directory>
-                  <includes><include>cairn-node.jar</include><include>cairn-node.aot.wanted</include></includes>
+                  <includes><include>${cairn.jar.name}</include><include>cairn-node.aot.wanted</include></includes>
                 </fileset>
               </filesets>
             </configuration>
-          </execution>
-        </executions>
-      </plugin>
-      <plugin>
-        <artifactId>maven-jar-plugin</artifactId>
-        <executions>
-          <execution><id>default-jar</id><phase>${cairn.jar.phase}</phase></execution>
-          <!-- The launcher's jar:jar is for the other modules. This one has its JAR by then, and the plugin refuses to replace it. -->
-          <execution>
-            <id>default-cli</id>
-            <configuration><classesDirectory>${project.build.directory}/none</classesDirectory><skipIfEmpty>true</skipIfEmpty></configuration>
           </execution>
         </executions>
       </plugin>
@@ -71,7 +59,8 @@
         <artifactId>maven-shade-plugin</artifactId>
         <executions>
           <execution>
-            <phase>${cairn.jar.phase}</phase>
+            <!-- Tests start their nodes from this JAR. -->
+            <phase>generate-test-sources</phase>
             <goals><goal>shade</goal></goals>
             <configuration>
               <outputFile>${project.build.directory}/${cairn.jar.name}</outputFile>

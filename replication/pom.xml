@@ -8,5 +8,6 @@
   <description>The chunk map, the planner of replicas and fragments, and I/O on them.</description>
   <dependencies>
     <dependency><groupId>dev.cairn</groupId><artifactId>allocator-actor</artifactId></dependency>
+    <dependency><groupId>dev.cairn</groupId><artifactId>block-actor</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
   </dependencies>
 </project>

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.io.TempDir;
 class DeployTest {
     private static final String SOURCE_TREE = """
             mkdir -p "a tree/node/src/main" jdk/bin
-            cp "$REPOSITORY/cairn" "a tree/"
+            cp "$REPOSITORY"/{cairn,mvnw} "a tree/"
             touch -d 2020-01-01 "a tree/pom.xml"
             echo 'JAVA_VERSION="25"' >jdk/release
             cat >jdk/bin/java <<'END'
@@ -129,6 +129,29 @@ class DeployTest {
         assertThat(run(SOURCE_TREE + "./cairn build; touch -d tomorrow pom.xml; BROKEN=1 ./cairn up mnt || echo exit $?"))
                 .contains("[ERROR] disk full", "the build failed", "exit 1");
         assertThat(dir.resolve("a tree/node/target/cairn-node.jar")).hasContent("jar");
+    }
+
+    @Test
+    void a_deleted_source_outdates_the_jar() {
+        run(SOURCE_TREE + "touch node/src/main/Old.java; ./cairn build");
+        assertThat(run(SOURCE_TREE + "./cairn build")).isEmpty();
+        assertThat(run(SOURCE_TREE + "rm node/src/main/Old.java; ./cairn build")).contains("the sources have changed");
+    }
+
+    @Test
+    void without_maven_the_launcher_fetches_the_pinned_one_and_refuses_another() {
+        var withoutMaven = SOURCE_TREE + """
+                mkdir -p ../path ../maven/bin ../mirror/org/apache/maven/apache-maven/1 .mvn/wrapper
+                mv ../jdk/bin/mvn ../maven/bin
+                cp -sf /usr/bin/* ../path; rm -f ../path/mvn
+                archive=../mirror/org/apache/maven/apache-maven/1/apache-maven-1-bin.tar.gz
+                tar -czf $archive -C .. maven
+                printf 'distributionUrl=file:///none/%s\\ndistributionSha256Sum=%.64s\\n' ${archive##*/} "$(sha256sum $archive)" \\
+                    >.mvn/wrapper/maven-wrapper.properties
+                export PATH=${PWD%/*}/path MVNW_REPOURL=file://${PWD%/*}/mirror MAVEN_USER_HOME=${PWD%/*}/m2
+                """;
+        assertThat(run(withoutMaven + "echo >>$archive; ./cairn build || echo exit $?")).contains("has another checksum", "exit 1");
+        assertThat(run(withoutMaven + "./cairn build; rm $archive node/target/*.jar; ./cairn build")).contains("compiling node");
     }
 
     @Test

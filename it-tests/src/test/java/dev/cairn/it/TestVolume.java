@@ -32,6 +32,14 @@ public final class TestVolume implements AutoCloseable {
     /// Of every mount that is made here; null: what `cairn up` does by itself.
     private static final String TRANSPORT = System.getProperty("cairn.transport");
 
+    /// `./test` sets this property, so that its JVMs do not rebuild the classes of each other.
+    public static final String JAR_IS_BUILT = "cairn.test.built";
+
+    static {
+        // An IDE compiles the classes, but does not make the JAR from which nodes start.
+        if (!Boolean.getBoolean(JAR_IS_BUILT)) run(Duration.ofMinutes(15), Map.of(), launcher(), "build").orFail();
+    }
+
     private final Path base;
     public final Path state;
     public final Path mount;

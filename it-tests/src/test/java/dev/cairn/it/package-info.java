@@ -2,5 +2,5 @@
 /// user was promised.
 ///
 /// Start at [dev.cairn.it.TestVolume], the volume under test. [dev.cairn.it.KillLoopTest] is the test of rule 1 of the
-/// architecture. The long forms run with `mvn verify -Dcairn.long`.
+/// architecture. The long forms run with `./test all -Dcairn.long`.
 package dev.cairn.it;

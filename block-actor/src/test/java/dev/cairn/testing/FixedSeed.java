@@ -1,4 +1,4 @@
-package dev.cairn.it.runner;
+package dev.cairn.testing;
 
 import net.jqwik.api.lifecycle.AroundPropertyHook;
 import net.jqwik.api.lifecycle.PropagationMode;
