@@ -9,11 +9,11 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// Machines shut down and boot under a real systemd. `hosts.sh` makes them; each drops its copies of other tests' mounts at once.
 @Tag("slow")
 @Tag("cluster")
+@Tag("split")
 class BootTest {
     @BeforeAll
     static void needsNamespaces() {
@@ -39,7 +39,6 @@ class BootTest {
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void machines_are_upgraded_and_rebooted_in_turn_under_writers() throws IOException {
         run("upgrade-and-reboot.sh", Release.V0_4.launcher().getParent().toString());
     }

@@ -21,7 +21,6 @@ import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// `cairn up --listen` and `--join` on real nodes, from nothing to machines that die with their disks.
 @Tag("slow")
@@ -135,7 +134,6 @@ class JoinTest {
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void aNodeThatCannotCommitEndsInTheDocumentedTime() throws IOException {
         var a = cluster.machine("a");
         var witness = cluster.machine("witness");

@@ -17,7 +17,6 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// Two of three machines with disks cannot reach each other, while the third reaches both.
 @Tag("slow")
@@ -68,9 +67,7 @@ class PartialCutTest {
         machines.getFirst().cairn("check", machines.getFirst().mount).orFail();
     }
 
-    /// The simulation of liveness has the rules, so only a long run pays for the nodes.
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void aCutFromAMachineWithoutASlotExpelsOneOfTheTwo() throws IOException {
         assumeTrue(Networks.arePossible(), "needs network namespaces");
         start();

@@ -10,7 +10,8 @@ enum Release {
     V0_2("1a79bb32", 3),
     V0_3("d301140a", 4),
     V0_4("b8a404bd", 4),
-    V0_5("e67fa1a7", 4);
+    V0_5("e67fa1a7", 4),
+    V0_6("26cb0244", 4);
 
     /// A commit never changes, so all clones of this user share one build of it.
     private static final String BUILD = """
@@ -25,7 +26,7 @@ enum Release {
                 cd "$kept/source"
                 git -C "$1" archive "$2" | tar -x --exclude='*/src/test/*'
                 export MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms512m ${MAVEN_OPTS-}"
-                mvn -q -B -DskipTests -Dcairn.aot.skip -pl node -am package >&2
+                "$1/mvnw" -q -B -DskipTests -Dcairn.aot.skip -pl node -am package >&2
                 mv cairn node/target/cairn-node.jar "$kept"
                 rm -rf "$kept/source"
             fi

@@ -7,11 +7,11 @@ import java.io.IOException;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// Three nodes change their version one at a time, while all of them write. The steps are in `releases/scenarios.py`.
 @Tag("slow")
 @Tag("cluster")
+@Tag("split")
 class RollingUpgradeTest {
     @BeforeEach
     void needsRoot() {
@@ -19,7 +19,6 @@ class RollingUpgradeTest {
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void sharedDevicesFromVersion01() throws IOException {
         roll(Release.V0_1, "shared");
     }
@@ -30,19 +29,16 @@ class RollingUpgradeTest {
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void sharedDevicesFromVersion03() throws IOException {
         roll(Release.V0_3, "shared");
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void copiesFromVersion03() throws IOException {
         roll(Release.V0_3, "copies");
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void copiesFromVersion04KeepTheirMounts() throws IOException {
         roll(Release.V0_4, "copies");
     }
@@ -50,6 +46,11 @@ class RollingUpgradeTest {
     @Test
     void copiesFromVersion05KeepTheirMounts() throws IOException {
         roll(Release.V0_5, "copies");
+    }
+
+    @Test
+    void copiesFromTheLastReleaseKeepTheirMounts() throws IOException {
+        roll(Release.V0_6, "copies");
     }
 
     private static void roll(Release from, String layout) throws IOException {

@@ -20,7 +20,6 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// `cairn secret --new` on real nodes. A node's name says what it has: `slotN`, `devices…` or `served…`.
 @Tag("slow")
@@ -221,7 +220,6 @@ class SecretTest {
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void a_node_that_has_missed_the_change_continues_when_it_is_given_the_secret() throws Exception {
         makeVolume(1);
         mount("slot0", "served", "served-paused");
@@ -241,7 +239,6 @@ class SecretTest {
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void a_node_with_devices_leaves_and_a_kill_at_any_step_lets_the_command_be_repeated() throws Exception {
         makeVolume(3);
         mount("slot0", "slot1", "slot2", "served", "devices-retired");

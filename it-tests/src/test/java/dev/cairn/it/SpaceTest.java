@@ -17,7 +17,6 @@ import java.util.regex.Pattern;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// Section 6 of docs/architecture.md, through the kernel: "no space" comes when df says so, deleting always works and brings
 /// everything back to the block, also when the node is killed on the way, and a walk over everything agrees each time.
@@ -89,7 +88,6 @@ class SpaceTest {
 
     /// Some 600 000 of them are what 32 MiB of metadata hold beside the reserve; the data device has to hold a block for each.
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void the_extents_of_one_file_fill_the_metadata_and_all_come_back() throws Exception {
         try (var volume = create("32M", "16G")) {
             rounds(volume, List.of("extents"));

@@ -12,7 +12,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
-import org.awaitility.Awaitility;
 import org.junit.platform.commons.support.HierarchyTraversalMode;
 import org.junit.platform.commons.support.ReflectionSupport;
 import org.junit.platform.engine.TestExecutionResult;
@@ -36,13 +35,12 @@ final class Fork implements TestExecutionListener {
         this.outcomes = outcomes;
     }
 
-    /// @param arguments the file for the outcomes, whether slow tests run, and the job's selectors
+    /// @param arguments the file for the outcomes, the [Job.Part], and the job's selectors
     static void main(String[] arguments) throws IOException, ClassNotFoundException {
-        // Ten seconds are too few beside the nodes of other jobs.
-        Awaitility.setDefaultTimeout(Duration.ofMinutes(1));
         LauncherDiscoveryRequestBuilder request = LauncherDiscoveryRequestBuilder.request();
-        if (!Boolean.parseBoolean(arguments[1])) {
-            request.filters(TagFilter.excludeTags(Plan.SLOW));
+        Job.Part part = Job.Part.valueOf(arguments[1]);
+        if (part != Job.Part.WHOLE) {
+            request.filters(part == Job.Part.QUICK ? TagFilter.excludeTags(Plan.SLOW) : TagFilter.includeTags(Plan.SLOW));
         }
         for (String selector : List.of(arguments).subList(2, arguments.length)) {
             select(request, selector);

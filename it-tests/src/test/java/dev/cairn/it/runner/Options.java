@@ -6,16 +6,33 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 
 /// The command line of `./test`.
 ///
-/// @param names      modules, classes or `CLASS#METHOD`, where `*` stands for anything; empty: no such selection
+/// @param names      modules, classes or `CLASS#METHOD`, or jobs after `all` or `slow`; `*` stands for anything; empty: no such selection
 /// @param search     how long to play new seeds of the simulations; zero: the tests run as usual
 /// @param properties `-D` arguments for the tests
-record Options(boolean all, List<String> names, int rounds, boolean skipTests, Duration search, List<String> properties,
-        AllowedSkips skips) {
+/// @param budget     how long the whole command may take
+record Options(Job.Part part, List<String> names, int rounds, boolean skipTests, Duration search, List<String> properties,
+        AllowedSkips skips, Shard shard, Optional<Duration> budget) {
+    /// @param number counts from 1
+    record Shard(int number, int count) {
+        static Shard parse(String text) {
+            if (text.matches("[1-9][0-9]?/[1-9][0-9]?")) {
+                var shard = new Shard(Integer.parseInt(text.split("/")[0]), Integer.parseInt(text.split("/")[1]));
+                if (shard.number() <= shard.count()) {
+                    return shard;
+                }
+            }
+            throw new IllegalArgumentException("--shard needs a part and the number of parts, as in --shard 2/5");
+        }
+    }
+
     static Options parse(String... words) {
-        boolean all = false;
+        Job.Part part = Job.Part.QUICK;
+        var shard = new Shard(1, 1);
+        Optional<Duration> budget = Optional.empty();
         boolean skipTests = false;
         int rounds = 1;
         AllowedSkips skips = AllowedSkips.ANY;
@@ -25,7 +42,16 @@ record Options(boolean all, List<String> names, int rounds, boolean skipTests, D
         for (int i = 0; i < words.length; i++) {
             String word = words[i];
             if (word.equals("all")) {
-                all = true;
+                part = Job.Part.WHOLE;
+            } else if (word.equals("slow")) {
+                part = Job.Part.SLOW;
+            } else if (word.equals("--shard")) {
+                shard = Shard.parse(++i < words.length ? words[i] : "");
+            } else if (word.equals("--budget")) {
+                if (++i == words.length || !words[i].matches("[1-9][0-9]{0,4}")) {
+                    throw new IllegalArgumentException("--budget needs a number of minutes, as in --budget 30");
+                }
+                budget = Optional.of(Duration.ofMinutes(Long.parseLong(words[i])));
             } else if (word.equals("search")) {
                 boolean hasMinutes = i + 1 < words.length && words[i + 1].matches("[0-9]{1,5}(\\.[0-9]+)?");
                 search = hasMinutes ? Duration.ofSeconds(Math.round(60 * Double.parseDouble(words[++i]))) : Duration.ofMinutes(5);
@@ -51,7 +77,7 @@ record Options(boolean all, List<String> names, int rounds, boolean skipTests, D
                 names.add(word);
             }
         }
-        return new Options(all, names, rounds, skipTests, search, properties, skips);
+        return new Options(part, names, rounds, skipTests, search, properties, skips, shard, budget);
     }
 
     private static AllowedSkips readSkips(String file) {
@@ -62,20 +88,16 @@ record Options(boolean all, List<String> names, int rounds, boolean skipTests, D
         }
     }
 
-    boolean lints() {
-        return skipTests || (all && names.isEmpty());
-    }
-
     boolean searches() {
         return search.isPositive();
     }
 
     boolean onlySearches() {
-        return searches() && !all;
+        return searches() && part == Job.Part.QUICK;
     }
 
-    boolean includesSlow() {
-        return all || searches() || !names.isEmpty();
+    boolean selectsClasses() {
+        return part == Job.Part.QUICK && !names.isEmpty();
     }
 
     boolean sets(String property) {

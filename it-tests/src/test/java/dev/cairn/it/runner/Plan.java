@@ -1,14 +1,14 @@
 package dev.cairn.it.runner;
 
 import dev.cairn.it.runner.Job.Kind;
+import dev.cairn.it.runner.Job.Part;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /// Chooses the tests that a command line asks for, and groups them into jobs.
 final class Plan {
@@ -20,65 +20,101 @@ final class Plan {
     private static final String EMBEDDED = "embedded";
     private static final String WHOLE_SYSTEM = "it-tests";
     private static final String FEWER_NAMES = "-Dcairn.posix.names=6000";
-    /// The initials of the classes that share a JVM.
-    private static final List<String> BATCHES = List.of("A-D", "E-K", "L-N", "O-Q", "R", "S", "T", "U-Z");
     /// These classes share one volume.
     private static final String POSIX = "dev.cairn.it.posix.";
-
-    /// @param tags those of the class itself; its methods may have more
-    record TestClass(String module, String name, Set<String> tags) {
-        String simpleName() {
-            return name.substring(name.lastIndexOf('.') + 1);
-        }
-
-        boolean isOneOf(String... simpleNames) {
-            return List.of(simpleNames).contains(simpleName());
-        }
-    }
 
     private Plan() {}
 
     /// @throws IllegalArgumentException when a name matches nothing
     static List<Job> of(List<TestClass> classes, Options options) {
         if (options.skipTests()) {
-            return List.of();
+            return List.of(Job.LINT);
         }
-        for (String name : options.names()) {
-            if (classes.stream().noneMatch(type -> matches(type, name))) {
-                throw new IllegalArgumentException("no module or test class is called " + name);
-            }
+        if (options.part() == Part.QUICK) {
+            requireMatches(options, "module or test class", name -> classes.stream().anyMatch(type -> matches(type, name)));
         }
         if (options.onlySearches()) {
             return List.of(search(classes, options));
         }
         Map<String, Job> jobs = new LinkedHashMap<>();
         for (TestClass type : classes) {
-            List<String> selectors = selectors(type, options);
-            if (!selectors.isEmpty()) {
-                jobs.computeIfAbsent(jobName(type, options),
-                        name -> new Job(type.module(), name, new ArrayList<>(), List.of(), kind(type)))
-                        .selectors().addAll(selectors);
+            for (Job job : jobsOf(type, options)) {
+                jobs.merge(job.name(), job, (shared, more) -> {
+                    shared.selectors().addAll(more.selectors());
+                    return shared;
+                });
             }
         }
         List<Job> plan = new ArrayList<>(jobs.values());
-        if (options.all() && options.names().isEmpty()) {
+        if (options.part() != Part.QUICK) {
             plan.addAll(furtherPasses(classes));
+            plan.add(Job.LINT);
+            requireMatches(options, "job", name -> plan.stream().anyMatch(job -> matches(job, name)));
+            plan.removeIf(job -> !options.names().isEmpty() && options.names().stream().noneMatch(name -> matches(job, name)));
         }
         if (options.searches()) {
             plan.add(search(classes, options));
         }
-        // The longest job must not begin last, or it would end alone.
-        plan.sort(Comparator.comparing(job -> !job.name().endsWith(".StressTest")));
         return plan;
+    }
+
+    static Map<String, String> fingerprints(List<Job> jobs, List<TestClass> classes) {
+        Map<String, Long> byClass = classes.stream().collect(Collectors.toMap(TestClass::name, TestClass::fingerprint, Long::sum));
+        return jobs.stream().collect(Collectors.toMap(Job::name,
+                job -> Integer.toHexString(job.selectors().stream().map(name -> byClass.get(name.split("#")[0])).toList().hashCode())));
+    }
+
+    private static void requireMatches(Options options, String what, Predicate<String> hasMatch) {
+        for (String name : options.names()) {
+            if (!hasMatch.test(name)) {
+                throw new IllegalArgumentException("no " + what + " is called " + name);
+            }
+        }
+    }
+
+    /// Classes whose jobs have the same name share a JVM.
+    private static List<Job> jobsOf(TestClass type, Options options) {
+        List<String> selectors = selectors(type, options);
+        if (selectors.isEmpty()) {
+            return List.of();
+        }
+        if (options.selectsClasses()) {
+            return List.of(job(type, jobName(type), selectors, Part.WHOLE));
+        }
+        List<Job> jobs = new ArrayList<>();
+        boolean slow = type.tags().contains(SLOW);
+        if (!slow && options.part() != Part.SLOW) {
+            jobs.add(job(type, jobName(type), selectors, Part.QUICK));
+        }
+        if (type.hasSlowTests() && options.part() != Part.QUICK) {
+            if (!slow) {
+                jobs.add(job(type, ownName(type) + "." + SLOW, selectors, Part.SLOW));
+            } else if (type.splitMethods().isEmpty()) {
+                jobs.add(job(type, jobName(type), selectors, Part.WHOLE));
+            } else {
+                type.splitMethods().forEach(method ->
+                        jobs.add(job(type, ownName(type) + "." + method, List.of(type.name() + "#" + method), Part.WHOLE)));
+            }
+        }
+        return jobs;
+    }
+
+    private static Job job(TestClass type, String name, List<String> selectors, Part part) {
+        return new Job(type.module(), name, new ArrayList<>(selectors), part, List.of(), kind(type));
     }
 
     private static Job search(List<TestClass> classes, Options options) {
         List<String> selectors = classes.stream().flatMap(type -> selectors(type, options).stream()).toList();
-        return new Job(WHOLE_SYSTEM, Job.SEARCH, selectors, List.of(), Kind.DETERMINISTIC);
+        return new Job(WHOLE_SYSTEM, Job.SEARCH, selectors, Part.WHOLE, List.of(), Kind.DETERMINISTIC);
     }
 
     static boolean matchesPattern(String pattern, String text) {
         return text.matches(Pattern.quote(pattern).replace("*", "\\E.*\\Q"));
+    }
+
+    /// A name stands for whole words of a job's name: `StressTest` and `it-tests` both choose `it-tests.StressTest.one_mount`.
+    private static boolean matches(Job job, String name) {
+        return matchesPattern("*." + name + ".*", "." + job.name() + ".");
     }
 
     private static boolean matches(TestClass type, String name) {
@@ -93,8 +129,8 @@ final class Plan {
     }
 
     private static List<String> selectors(TestClass type, Options options) {
-        if (options.names().isEmpty()) {
-            return isTest(type) && (options.includesSlow() || !type.tags().contains(SLOW)) ? List.of(type.name()) : List.of();
+        if (!options.selectsClasses()) {
+            return isTest(type) ? List.of(type.name()) : List.of();
         }
         return options.names().stream().filter(name -> matches(type, name))
                 .map(name -> type.name() + (name.contains("#") ? name.substring(name.indexOf('#')) : "")).toList();
@@ -104,22 +140,8 @@ final class Plan {
         return type.name().startsWith(POSIX) && !type.tags().contains(EXCLUSIVE);
     }
 
-    /// A JVM's start costs as much as two nodes', so the ordinary tests of the whole system share a few.
-    private static boolean isBatched(TestClass type) {
-        return kind(type) == Kind.ORDINARY && type.tags().contains(SLOW) && jobName(type).equals(WHOLE_SYSTEM + "." + type.simpleName());
-    }
-
-    private static String batchName(TestClass type) {
-        return WHOLE_SYSTEM + "." + BATCHES.stream().filter(initials -> type.simpleName().matches("[" + initials + "].*")).findFirst()
-                .orElseThrow();
-    }
-
-    private static String jobName(TestClass type, Options options) {
-        if (options.all() && kind(type) == Kind.BACKGROUND) {
-            // What has found no gap runs last, and one long job would leave a CPU idle then.
-            return type.module() + "." + type.simpleName();
-        }
-        return options.names().isEmpty() && isBatched(type) ? batchName(type) : jobName(type);
+    private static String ownName(TestClass type) {
+        return type.module() + "." + type.simpleName();
     }
 
     private static String jobName(TestClass type) {
@@ -129,12 +151,12 @@ final class Plan {
         if (type.tags().contains(EMBEDDED)) {
             return WHOLE_SYSTEM + "." + EMBEDDED;
         }
-        if (type.tags().contains(BACKGROUND)) {
-            return type.module() + "." + BACKGROUND;
-        }
         boolean slow = type.tags().contains(SLOW);
+        if (type.tags().contains(BACKGROUND)) {
+            return slow ? ownName(type) : type.module() + "." + BACKGROUND;
+        }
         if (type.tags().contains(EXCLUSIVE) || type.simpleName().equals("SmokeTest") || (slow && type.module().equals(WHOLE_SYSTEM))) {
-            return type.module() + "." + type.simpleName();
+            return ownName(type);
         }
         return type.module() + (slow ? ".slow" : "");
     }
@@ -146,10 +168,7 @@ final class Plan {
         if (type.tags().contains(CLUSTER)) {
             return Kind.CLUSTER;
         }
-        if (type.tags().contains(BACKGROUND)) {
-            return Kind.BACKGROUND;
-        }
-        return jobName(type).equals(type.module()) ? Kind.DETERMINISTIC : Kind.ORDINARY;
+        return type.tags().contains(BACKGROUND) || jobName(type).equals(type.module()) ? Kind.DETERMINISTIC : Kind.ORDINARY;
     }
 
     /// What depends on the transport, the layout or the kernel runs once more with another one.
@@ -172,6 +191,6 @@ final class Plan {
 
     private static Job pass(String name, Kind kind, List<TestClass> classes, Predicate<TestClass> wanted, String... properties) {
         List<String> selectors = classes.stream().filter(Plan::isTest).filter(wanted).map(TestClass::name).toList();
-        return new Job(WHOLE_SYSTEM, WHOLE_SYSTEM + "." + name, selectors, List.of(properties), kind);
+        return new Job(WHOLE_SYSTEM, WHOLE_SYSTEM + "." + name, selectors, Part.WHOLE, List.of(properties), kind);
     }
 }

@@ -22,6 +22,7 @@ final class Report {
     private final PrintStream out;
     private final List<Outcome> outcomes = new ArrayList<>();
     private final List<String> failures = new ArrayList<>();
+    private final List<String> deferred = new ArrayList<>();
 
     Report(PrintStream out) {
         this.out = out;
@@ -41,11 +42,19 @@ final class Report {
         }
     }
 
+    synchronized void deferred(String job) {
+        deferred.add(job);
+    }
+
     /// @return whether nothing has failed
     synchronized boolean finish(Duration took) {
         Map<String, Long> reasons = outcomes.stream().filter(outcome -> outcome.result() == Result.SKIPPED)
                 .collect(Collectors.groupingBy(Outcome::reason, TreeMap::new, Collectors.counting()));
         reasons.forEach((reason, count) -> out.printf("skipped %d: %s%n", count, shortened(reason)));
+        if (!deferred.isEmpty()) {
+            out.printf("%nThe budget had no room for %d jobs, which are deferred to the next run. This command runs them now:%n"
+                    + "  ./test all %s%n", deferred.size(), deferred.stream().sorted().collect(Collectors.joining(" \\\n    ")));
+        }
         failures.stream().limit(FAILURES_MAX).forEach(failure -> out.printf("%n%s%n", failure));
         if (failures.size() > FAILURES_MAX) {
             out.printf("%n%d more failures are in the logs.%n", failures.size() - FAILURES_MAX);

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.it.runner.Outcome.Result;
-import dev.cairn.it.runner.Plan.TestClass;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
@@ -18,10 +17,13 @@ import org.junit.jupiter.api.io.TempDir;
 import org.xml.sax.InputSource;
 
 class RunnerTest {
-    private static final List<TestClass> CLASSES = List.of(new TestClass("node", "a.PureTest", Set.of()),
-            new TestClass("node", "a.RealTest", Set.of("slow")), new TestClass("node", "a.Measurement", Set.of()),
-            new TestClass("it-tests", "dev.cairn.it.posix.OpenTest", Set.of("slow")),
-            new TestClass("it-tests", "dev.cairn.it.FailoverTest", Set.of("slow", "exclusive")));
+    private static final List<TestClass> CLASSES = List.of(type("node", "a.PureTest"), type("node", "a.RealTest", "slow"),
+            type("node", "a.Measurement"), type("it-tests", "dev.cairn.it.posix.OpenTest", "slow"),
+            type("it-tests", "dev.cairn.it.FailoverTest", "slow", "exclusive"));
+
+    private static TestClass type(String module, String name, String... tags) {
+        return new TestClass(module, name, Set.of(tags), tags.length > 0, List.of(), 0);
+    }
 
     private static List<String> selected(String... words) {
         return Plan.of(CLASSES, Options.parse(words)).stream().flatMap(job -> job.selectors().stream()).toList();
@@ -35,6 +37,19 @@ class RunnerTest {
         assertThat(selected("node")).containsExactly("a.PureTest", "a.RealTest");
         assertThat(selected("-Dtest=Re*#who*,Measurement")).containsExactly("a.RealTest#who*", "a.Measurement");
         assertThatThrownBy(() -> selected("RaelTest")).hasMessageContaining("RaelTest");
+    }
+
+    @Test
+    void the_quick_and_the_slow_jobs_together_are_all_jobs() {
+        var classes = List.of(new TestClass("node", "a.MixedTest", Set.of(), true, List.of(), 0),
+                new TestClass("node", "a.LongTest", Set.of("slow", "split"), true, List.of("one", "two"), 0));
+        assertThat(Plan.of(classes, Options.parse("all", "node"))).map(job -> job.part() + " " + job.selectors())
+                .containsExactly("QUICK [a.MixedTest]", "SLOW [a.MixedTest]", "WHOLE [a.LongTest#one]", "WHOLE [a.LongTest#two]");
+        assertThat(Plan.of(classes, Options.parse())).extracting(Job::name).containsExactly("node");
+        assertThat(Plan.of(classes, Options.parse("slow", "node"))).extracting(Job::name)
+                .containsExactly("node.MixedTest.slow", "node.LongTest.one", "node.LongTest.two");
+        assertThat(Plan.of(classes, Options.parse("all", "node.LongTest.two"))).hasSize(1);
+        assertThatThrownBy(() -> selected("all", "node.Long")).hasMessage("no job is called node.Long");
     }
 
     @Test

@@ -32,8 +32,8 @@ import java.util.SplittableRandom;
 import javax.crypto.Cipher;
 import javax.crypto.spec.GCMParameterSpec;
 import javax.crypto.spec.SecretKeySpec;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -175,7 +175,7 @@ class LayersTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
+    @Tag("slow")
     void offsets_beyond_four_gibibytes_work(boolean compressed) throws IOException {
         var store = Stores.open(bucket(true, compressed));
         long last = 257L * ObjectStore.PART_BYTES;

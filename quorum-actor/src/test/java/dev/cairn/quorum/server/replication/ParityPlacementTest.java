@@ -24,7 +24,6 @@ import java.util.Random;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -105,7 +104,7 @@ class ParityPlacementTest {
     }
 
     @ParameterizedTest
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
+    @Tag("slow")
     @CsvSource({"abc, 2, 2+1", "aaaaaa, 2, 4+2", "aaabbb, 2, 4+2", "aaabbbccc, 3, 4+3", "aaaaaaaaaa, 4+2, 8+2"})
     void further_forms_are_converted_at_99_percent_and_back(String machines, String from, String to) {
         a_volume_is_converted_at_99_percent_and_back(machines, from, to);
@@ -123,7 +122,7 @@ class ParityPlacementTest {
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
+    @Tag("slow")
     void the_large_site_is_converted_at_99_percent() {
         make("aaaaaabbbbbbcccccc", 16 * TB, "2");
         volume.fill(0.99);

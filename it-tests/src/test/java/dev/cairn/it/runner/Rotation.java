@@ -1,0 +1,91 @@
+package dev.cairn.it.runner;
+
+import dev.cairn.it.runner.Job.Kind;
+import dev.cairn.it.runner.Job.Part;
+import dev.cairn.it.runner.Results.Entry;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+
+/// Orders jobs by their last [Results], so that a few runs within a budget cover all of them.
+///
+/// @param fingerprints of each job's present sources, by its name
+record Rotation(Map<String, Entry> committed, Map<String, Entry> local, Map<String, String> fingerprints) {
+    /// Every run has the linter, the search, one POSIX pass and the tests of both promises of compatibility.
+    static final Set<String> ALWAYS = Set.of(Job.LINT.name(), Job.SEARCH, "it-tests.posix", "it-tests.ScriptsTest", "it-tests.UpgradeTest",
+            "it-tests.RollingUpgradeTest.copiesFromTheLastReleaseKeepTheirMounts");
+
+    private enum Urgency {
+        ALWAYS, FAILED, STOPPED, NEW_OR_CHANGED, UNCHANGED
+    }
+
+    /// The run fails unless such a job passes. So no edit escapes a failure by drawing other jobs.
+    boolean isRequired(Job job) {
+        return urgency(job).compareTo(Urgency.FAILED) <= 0;
+    }
+
+    boolean fits(Job job, Duration left) {
+        return left.compareTo(isRequired(job) ? Duration.ZERO : duration(job, last(job)).multipliedBy(5).dividedBy(4)) > 0;
+    }
+
+    /// @param seed breaks ties, so that machines without results do not all choose the same jobs
+    List<Job> mostUrgentFirst(List<Job> jobs, long seed) {
+        List<Job> order = new ArrayList<>(jobs);
+        Collections.shuffle(order, new Random(seed));
+        order.sort(Comparator.comparing(this::urgency)
+                .thenComparing(job -> local.containsKey(job.name()) ? local.get(job.name()).runBegan() : Instant.MIN)
+                // Exclusive jobs stay together, because the machine empties for them. Clusters have only one lane, which must not idle.
+                .thenComparing(Job::kind));
+        return order;
+    }
+
+    /// A long job that began last would end alone.
+    List<Job> longestFirst(List<Job> jobs) {
+        return jobs.stream().sorted(Comparator.comparing((Job job) -> job.kind() != Kind.EXCLUSIVE)
+                .thenComparing(this::committedDuration, Comparator.reverseOrder())).toList();
+    }
+
+    /// Only the committed durations count, so that all machines divide the jobs alike.
+    List<Job> shard(List<Job> jobs, Options.Shard shard) {
+        List<Duration> loads = new ArrayList<>(Collections.nCopies(shard.count(), Duration.ZERO));
+        List<Job> own = new ArrayList<>();
+        for (Job job : longestFirst(jobs)) {
+            int lightest = loads.indexOf(Collections.min(loads));
+            loads.set(lightest, loads.get(lightest).plus(committedDuration(job)));
+            if (lightest + 1 == shard.number()) {
+                own.add(job);
+            }
+        }
+        return own;
+    }
+
+    private Urgency urgency(Job job) {
+        Entry last = last(job);
+        if (job.part() == Part.QUICK || ALWAYS.contains(job.name())) {
+            return Urgency.ALWAYS;
+        }
+        return last == null ? Urgency.NEW_OR_CHANGED : switch (last.verdict()) {
+            case FAILED -> Urgency.FAILED;
+            case STOPPED -> Urgency.STOPPED;
+            case PASSED -> last.fingerprint().equals(fingerprints.get(job.name())) ? Urgency.UNCHANGED : Urgency.NEW_OR_CHANGED;
+        };
+    }
+
+    private Entry last(Job job) {
+        return local.getOrDefault(job.name(), committed.get(job.name()));
+    }
+
+    private Duration committedDuration(Job job) {
+        return duration(job, committed.get(job.name()));
+    }
+
+    private static Duration duration(Job job, Entry last) {
+        return last != null ? last.took() : Duration.ofMinutes(job.kind() == Kind.CLUSTER ? 4 : 2);
+    }
+}

@@ -1,0 +1,105 @@
+package dev.cairn.it.runner;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.cairn.it.runner.Job.Kind;
+import dev.cairn.it.runner.Job.Part;
+import dev.cairn.it.runner.Results.Entry;
+import dev.cairn.it.runner.Results.Verdict;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class RotationTest {
+    private static List<Job> realJobs;
+    private static Rotation onNewMachine;
+
+    @BeforeAll
+    static void plan() throws Exception {
+        realJobs = Plan.of(TestClass.findIn(Path.of(".."), "it-tests"), Options.parse("all", "search"));
+        onNewMachine = new Rotation(Results.read(Path.of("..").resolve(Results.COMMITTED)), Map.of(), Map.of());
+    }
+
+    private static Job job(String name) {
+        return new Job("node", name, List.of(), Part.WHOLE, List.of(), Kind.ORDINARY);
+    }
+
+    private static Entry entry(Verdict verdict, String fingerprint, int run) {
+        return new Entry(verdict, Duration.ofMinutes(4), fingerprint, Instant.ofEpochSecond(run));
+    }
+
+    @Test
+    void failures_come_before_changes_and_old_passes_whatever_the_edit() {
+        var expected = Stream.of("lint", "failed", "stopped", "new", "changed", "elsewhere", "old", "recent").map(RotationTest::job)
+                .toList();
+        var rotation = new Rotation(Map.of("elsewhere", entry(Verdict.PASSED, "a", 9), "failed", entry(Verdict.PASSED, "a", 9)),
+                Map.of("failed", entry(Verdict.FAILED, "b", 3), "stopped", entry(Verdict.STOPPED, "a", 3),
+                        "changed", entry(Verdict.PASSED, "b", 3), "old", entry(Verdict.PASSED, "a", 1),
+                        "recent", entry(Verdict.PASSED, "a", 2)),
+                expected.stream().collect(Collectors.toMap(Job::name, _ -> "a")));
+        for (int seed = 0; seed < 20; seed++) {
+            assertThat(rotation.mostUrgentFirst(expected, seed)).isEqualTo(expected);
+        }
+        assertThat(expected).filteredOn(rotation::isRequired).containsExactly(job("lint"), job("failed"));
+        assertThat(expected).filteredOn(job -> rotation.fits(job, Duration.ofMinutes(1))).containsExactly(job("lint"), job("failed"));
+        assertThat(expected).allMatch(job -> rotation.fits(job, Duration.ofMinutes(6))).noneMatch(job -> rotation.fits(job, Duration.ZERO));
+    }
+
+    @Test
+    void the_jobs_of_every_run_exist() {
+        assertThat(realJobs).extracting(Job::name).doesNotHaveDuplicates().containsAll(Rotation.ALWAYS);
+    }
+
+    @Test
+    void the_shards_have_each_job_once() {
+        for (int count : new int[] {1, 2, 5}) {
+            var shards = IntStream.rangeClosed(1, count).mapToObj(nr -> onNewMachine.shard(realJobs, new Options.Shard(nr, count)))
+                    .toList();
+            assertThat(shards).noneMatch(List::isEmpty);
+            assertThat(shards.stream().flatMap(List::stream)).containsExactlyInAnyOrderElementsOf(realJobs);
+        }
+        assertThatThrownBy(() -> Options.parse("all", "--shard", "6/5")).hasMessageContaining("as in --shard 2/5");
+    }
+
+    @Test
+    void the_lanes_run_every_job_and_no_nodes_beside_an_exclusive_one() {
+        for (int seed = 0; seed < 10; seed++) {
+            var random = new Random(seed);
+            var waiting = new ArrayList<>(realJobs);
+            Collections.shuffle(waiting, random);
+            var running = new ArrayList<Job>();
+            while (!waiting.isEmpty()) {
+                Lanes.forCpus(2).next(waiting, running).ifPresentOrElse(running::add, () -> running.remove(random.nextInt(running.size())));
+                waiting.removeAll(running);
+                var kinds = running.stream().map(Job::kind).sorted().toList();
+                assertThat(kinds).hasSizeLessThan(4);
+                if (kinds.contains(Kind.EXCLUSIVE)) {
+                    assertThat(kinds).isIn(List.of(Kind.EXCLUSIVE), List.of(Kind.EXCLUSIVE, Kind.DETERMINISTIC));
+                }
+            }
+        }
+    }
+
+    @Test
+    void results_are_kept_and_a_damaged_line_is_named(@TempDir Path dir) throws Exception {
+        Path file = dir.resolve("new/results");
+        Results.put(file, "a", entry(Verdict.FAILED, "1", 1));
+        Results.put(file, "b", entry(Verdict.PASSED, "2", 2));
+        assertThat(Results.read(file)).isEqualTo(Map.of("a", entry(Verdict.FAILED, "1", 1), "b", entry(Verdict.PASSED, "2", 2)));
+        Files.writeString(file, "a FAI");
+        assertThatThrownBy(() -> Results.read(file)).hasMessageContaining("'a FAI': delete that line");
+    }
+}

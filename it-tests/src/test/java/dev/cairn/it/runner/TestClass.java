@@ -1,0 +1,79 @@
+package dev.cairn.it.runner;
+
+import java.io.IOException;
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import java.util.zip.CRC32;
+import org.junit.jupiter.api.Tag;
+import org.junit.platform.commons.annotation.Testable;
+import org.junit.platform.commons.support.AnnotationSupport;
+import org.junit.platform.commons.support.HierarchyTraversalMode;
+
+/// A class among the sources of the tests.
+///
+/// @param tags         those of the class itself
+/// @param hasSlowTests whether the class or something in it is tagged `slow`
+/// @param splitMethods the tests of a class that is tagged `split`, each of which is a job
+/// @param fingerprint  of the source, and of the scripts that it names
+record TestClass(String module, String name, Set<String> tags, boolean hasSlowTests, List<String> splitMethods, long fingerprint) {
+    static List<TestClass> findAll(Path root) throws IOException, ClassNotFoundException {
+        List<TestClass> classes = new ArrayList<>();
+        for (String module : Pattern.compile("<module>(.*)</module>").matcher(Files.readString(root.resolve("pom.xml"))).results()
+                .map(found -> found.group(1)).toList()) {
+            classes.addAll(findIn(root, module));
+        }
+        return classes;
+    }
+
+    static List<TestClass> findIn(Path root, String module) throws IOException, ClassNotFoundException {
+        List<TestClass> classes = new ArrayList<>();
+        Path sources = root.resolve(module, "src/test/java");
+        List<Path> scripts = files(sources.resolveSibling("resources"), ".*\\.(sh|py)");
+        for (Path file : files(sources, "\\w+\\.java")) {
+            String name = sources.relativize(file).toString().replaceFirst("\\.java$", "").replace('/', '.');
+            Class<?> type = Class.forName(name, false, TestClass.class.getClassLoader());
+            if (!Modifier.isAbstract(type.getModifiers())) {
+                classes.add(of(module, type, Files.readString(file), scripts));
+            }
+        }
+        return classes;
+    }
+
+    private static TestClass of(String module, Class<?> type, String source, List<Path> scripts) throws IOException {
+        Set<String> tags = AnnotationSupport.findRepeatableAnnotations(type, Tag.class).stream().map(Tag::value)
+                .collect(Collectors.toSet());
+        List<String> methods = !tags.contains("split") ? List.of()
+                : AnnotationSupport.findAnnotatedMethods(type, Testable.class, HierarchyTraversalMode.TOP_DOWN).stream()
+                        .map(Method::getName).distinct().sorted().toList();
+        var ofScripts = new CRC32();
+        for (Path script : scripts) {
+            if (source.contains(script.getFileName().toString())) {
+                ofScripts.update(Files.readAllBytes(script));
+            }
+        }
+        return new TestClass(module, type.getName(), tags, tags.contains(Plan.SLOW) || source.contains("Tag(\"slow\")"), methods,
+                source.hashCode() + ofScripts.getValue());
+    }
+
+    private static List<Path> files(Path directory, String namePattern) throws IOException {
+        try (Stream<Path> files = Files.isDirectory(directory) ? Files.walk(directory) : Stream.empty()) {
+            return files.filter(path -> path.getFileName().toString().matches(namePattern)).sorted().toList();
+        }
+    }
+
+    String simpleName() {
+        return name.substring(name.lastIndexOf('.') + 1);
+    }
+
+    boolean isOneOf(String... simpleNames) {
+        return List.of(simpleNames).contains(simpleName());
+    }
+}
