@@ -143,7 +143,7 @@ class DeployTest {
         var withoutMaven = SOURCE_TREE + """
                 mkdir -p ../path ../maven/bin ../mirror/org/apache/maven/apache-maven/1 .mvn/wrapper
                 mv ../jdk/bin/mvn ../maven/bin
-                cp -sf /usr/bin/* ../path; rm -f ../path/mvn
+                ln -sfn /usr/bin/* ../path; rm -f ../path/mvn
                 archive=../mirror/org/apache/maven/apache-maven/1/apache-maven-1-bin.tar.gz
                 tar -czf $archive -C .. maven
                 printf 'distributionUrl=file:///none/%s\\ndistributionSha256Sum=%.64s\\n' ${archive##*/} "$(sha256sum $archive)" \\
