@@ -20,7 +20,6 @@ def fill(cluster):
             file.write(piece)
         os.fsync(file.fileno())
     cluster.drop_caches()
-    time.sleep(10)    # until the volume counts as idle
 
 
 def replace(cluster):

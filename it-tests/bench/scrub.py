@@ -74,7 +74,6 @@ class Cluster:
         return [sum(int(disk[5]) for disk in disks), sum(map(int, sent)), *(int(disk[9]) for disk in disks)]
 
     def scrub(self):
-        time.sleep(5)    # until the volume counts as idle
         before = self.counts()
         seconds = json.loads(cairn("scrub", "start", "--restart", "--wait", "--json", self.mounts[0]))["running_millis"] / 1e3
         seeks, sent, *read = (now - then for now, then in zip(self.counts(), before))

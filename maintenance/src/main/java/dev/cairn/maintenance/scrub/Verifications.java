@@ -1,6 +1,7 @@
 package dev.cairn.maintenance.scrub;
 
 import dev.cairn.proto.DiskScrub;
+import dev.cairn.proto.Verification;
 import dev.cairn.proto.VolumeDevice;
 import java.time.Instant;
 import java.util.HashMap;
@@ -27,6 +28,8 @@ final class Verifications {
     /// @param damaged this node lists damage
     void tend(Map<Integer, VolumeDevice> devices, boolean damaged) {
         gather();
+        around.live().chunks().verifying(running.values().stream().map(DiskPass::state).map(pass -> Verification.newBuilder()
+                .setDevice(pass.getDevice()).setVersion(pass.getVerifyVersion()).setReadBytes(pass.getReadBytes()).build()).toList());
         for (var effect : core.reconcile(devices, damaged, System.nanoTime(), Instant.now().getEpochSecond())) {
             switch (effect) {
                 case VerificationCore.Start(var from) -> {

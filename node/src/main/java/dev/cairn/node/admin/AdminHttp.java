@@ -261,6 +261,7 @@ public final class AdminHttp implements AutoCloseable {
                 Optional.ofNullable(query.get("reserve")).map(Integer::valueOf).ifPresent(policy::setReservedDisks);
                 Optional.ofNullable(query.get("scrub_days")).map(Integer::valueOf).ifPresent(policy::setScrubEveryDays);
                 bytes(query, "rate").ifPresent(policy::setRepairBytesPerSecond);
+                Optional.ofNullable(query.get("priority")).map(CopyOrders::isRepairFirst).ifPresent(policy::setRepairFirst);
                 Optional.ofNullable(query.get("metadata_on")).ifPresent(where -> CopyOrders.placeMetadata(policy, where));
                 return policy;
             }, flag(query, "force"), action.equals("try-set"));

@@ -66,6 +66,13 @@ public record CopyOrders(LocalVolume volume, Function<CopiesReport, ClusterCopie
         }
     }
 
+    static boolean isRepairFirst(String priority) {
+        if (!priority.matches("programs|repair")) {
+            throw new IllegalArgumentException("want priority=programs or repair");
+        }
+        return priority.equals("repair");
+    }
+
     ClusterCopies list(boolean withUsage) {
         return view.apply(ask(ManageCopies.newBuilder().setWantsUsage(withUsage)));
     }

@@ -76,6 +76,11 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
         if (repair.hasSecondsLeft() || !copies.hasRepair()) {
             gauges.add("cairn_repair_left_seconds", "Estimated time until repair ends", Labels.EMPTY, (double) repair.getSecondsLeft());
         }
+        if (copies.hasProtection()
+                || (!copies.hasRepair() && copies.getUnderprotectedBytes() == 0 && copies.getUnverifiedDevicesCount() == 0)) {
+            gauges.add("cairn_protection_left_seconds", "Estimated time until full protection, with compaction and verification",
+                    Labels.EMPTY, (double) copies.getProtection().getSecondsLeft());
+        }
         for (var device : copies.getDevicesList()) {
             var labels = Labels.of("nr", Integer.toString(device.getNr()), "node", device.getNode());
             gauges.add("cairn_volume_device_in", "1 while the device is in", labels, device.getWhyOut().isEmpty());

@@ -78,6 +78,13 @@ public sealed class CopiesView permits PairView {
             copies.setDataCopiesAfter(report.getDataCopiesAfter());
         }
         addForm(copies);
+        copies.setPriority(policy.getRepairFirst() ? "repair" : "programs");
+        if (report.hasEstimate()) {
+            var left = report.getEstimate();
+            copies.getProtectionBuilder().setCompactionSeconds(left.getCompactionSeconds()).setCopySeconds(left.getCopySeconds())
+                    .setVerificationSeconds(left.getVerificationSeconds())
+                    .setSecondsLeft(left.getCompactionSeconds() + left.getCopySeconds() + left.getVerificationSeconds());
+        }
         copies.setRebuildForecast(report.getForecast().getVerdict().name().toLowerCase(Locale.ROOT))
                 .setRebuildExcessBytes(report.getForecast().getExcessBytes()).setReservedDisks(policy.getReservedDisks())
                 .setCompactionBytesLeft(report.getCompactionBytesLeft());

@@ -55,6 +55,7 @@ public final class MountChunks {
     /// The devices with more damage than `damaged` could take.
     private final Set<Integer> overflowed = new HashSet<>();
     private final NavigableMap<Integer, Verification> verified = new TreeMap<>();
+    private List<Verification> verifying = List.of();
     private final Map<Long, SalvageBlock> salvage = new TreeMap<>();
     private final Set<Runnable> listeners = new LinkedHashSet<>();
     /// Nothing is routed before the server has named a version.
@@ -149,6 +150,17 @@ public final class MountChunks {
     public synchronized List<Verification> takeVerified() {
         var taken = List.copyOf(verified.values());
         verified.clear();
+        return taken;
+    }
+
+    /// How far this node's passes have come.
+    public synchronized void verifying(List<Verification> passes) {
+        verifying = passes;
+    }
+
+    public synchronized List<Verification> takeVerifying() {
+        var taken = verifying;
+        verifying = List.of();
         return taken;
     }
 

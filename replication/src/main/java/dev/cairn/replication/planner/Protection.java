@@ -103,7 +103,11 @@ public final class Protection {
             }
         }
         if (!areEnough(chunk, whole)) {
-            long bytes = in.size() > whole.size() && areEnough(chunk, in) ? behindBytes : usedBytes(space, List.of(blocks));
+            boolean isPlaced = in.size() > whole.size() && areEnough(chunk, in);
+            long bytes = isPlaced ? behindBytes : usedBytes(space, List.of(blocks));
+            if (!isPlaced && !in.isEmpty()) {
+                report.setUnplacedBytes(report.getUnplacedBytes() + bytes / chunk.widestK());
+            }
             report.setUnderprotectedBytes(report.getUnderprotectedBytes() + bytes);
         }
         if (chunk.hasOtherCodeThan(spread.layout(space).k())) {

@@ -122,6 +122,7 @@ final class MapFollower {
         boolean mayClaim = onTick || (endedJob != null && endedJob.getCopiedCount() > 0);
         var follow = FollowMap.newBuilder().setWantsMap(chunks.isBehind()).addAllSlowDevices(slowDevices())
                 .addAllVerified(chunks.takeVerified()).addAllDamaged(chunks.takeDamage()).addAllSalvage(chunks.takeSalvage())
+                .addAllVerifying(chunks.takeVerifying())
                 .setClaimsJob(mayClaim && !copying && chunks.look(MapFollower::hasWork));
         if (follow.getWantsMap()) {
             follow.setMapPosition(pages.position());

@@ -44,6 +44,10 @@ final class CopiesCommand extends Cairn.Subcommand {
     @Option(names = "--rate", paramLabel = "SIZE", description = "What repair may copy per second in all. Default: 200M for each device.")
     String rate;
 
+    @Option(names = "--priority", paramLabel = "WHO",
+            description = "Who comes first on a busy disk or link: programs or repair. The other keeps a fifth. Default: programs.")
+    String priority;
+
     @Option(names = "--rebuild-after", paramLabel = "SECONDS", converter = Seconds.class,
             description = "How long a device may be out before its copies are rebuilt elsewhere. Default: 900.")
     Integer rebuildAfterSeconds;
@@ -129,10 +133,13 @@ final class CopiesCommand extends Cairn.Subcommand {
         if (metadataOn != null && !metadataOn.matches("auto|any|[0-9]{1,9}(,[0-9]{1,9})*")) {
             throw usage("--metadata-on is %s: want auto, any, or numbers of devices with commas".formatted(metadataOn));
         }
+        if (priority != null && !priority.matches("programs|repair")) {
+            throw usage("--priority is %s: want programs or repair".formatted(priority));
+        }
         var code = Optional.ofNullable(data).map(form -> parsed(() -> Code.parse(form), why -> "--data is %s: %s".formatted(form, why)));
         var settings = code.map(form -> "&data=" + form.toString().replace("+", "%2B")).orElse("")
                 + setting("--metadata", "metadata", metadata) + setting("--reserve", "reserve", reservedDisks)
-                + (metadataOn == null ? "" : "&metadata_on=" + metadataOn)
+                + (metadataOn == null ? "" : "&metadata_on=" + metadataOn) + (priority == null ? "" : "&priority=" + priority)
                 + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate(rate));
         var dir = environment().absolute(dirArgument);
         if (rate != null && rate(rate) > 0 && rate(rate) < RATE_MIN_BYTES_PER_SECOND) {
@@ -146,6 +153,9 @@ final class CopiesCommand extends Cairn.Subcommand {
             }
             if (reservedDisks != null && tried.filter(answer -> !answer.getRebuildForecast().isEmpty()).isEmpty()) {
                 throw new CommandFailure("the node's version lacks the reserve; run 'cairn restart DIR' on each machine first");
+            }
+            if (priority != null && tried.filter(answer -> !answer.getPriority().isEmpty()).isEmpty()) {
+                throw new CommandFailure("the node's version lacks --priority; run 'cairn restart DIR' on each machine first");
             }
             tried.filter(_ -> !json).ifPresent(this::announce);
             if (dryRun.stops(this)) {
@@ -171,6 +181,9 @@ final class CopiesCommand extends Cairn.Subcommand {
         if (copies.getOwnDisks()) {
             print("%-10s after a device has been out for %s, at up to %s/s", "rebuild",
                     Ages.text(Duration.ofSeconds(copies.getRebuildAfterSeconds())), Bytes.human(copies.getRepairBytesPerSecondMax()));
+        }
+        if (copies.getOwnDisks() && !copies.getPriority().isEmpty()) {
+            print("%-10s %s first on a busy disk", "priority", copies.getPriority().equals("repair") ? "repair comes" : "programs come");
         }
         BiConsumer<String, String> line = (topic, text) -> {
             if (!topic.equals("copies")) {

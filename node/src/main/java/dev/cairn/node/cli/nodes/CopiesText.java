@@ -6,9 +6,11 @@ import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.BiConsumer;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /// The lines about copies that `status`, `copies` and `device` share.
 final class CopiesText {
@@ -40,6 +42,17 @@ final class CopiesText {
         if (copies.hasRepair()) {
             line.accept("repair", repair(copies.getRepair()));
         }
+        if (copies.hasProtection()) {
+            line.accept("protection", protection(copies.getProtection())
+                    + (copies.getPriority().equals("repair") ? "; repair comes before programs" : ""));
+        }
+    }
+
+    private static String protection(ClusterCopies.Protection left) {
+        return Stream.of(Map.entry("compaction", left.getCompactionSeconds()), Map.entry("copying", left.getCopySeconds()),
+                        Map.entry("verification", left.getVerificationSeconds())).filter(stage -> stage.getValue() > 0)
+                .map(stage -> stage.getKey() + " " + Ages.text(Duration.ofSeconds(stage.getValue())))
+                .collect(Collectors.joining(", ", "complete in about " + Ages.text(Duration.ofSeconds(left.getSecondsLeft())) + ": ", ""));
     }
 
     private static Optional<String> forecast(ClusterCopies copies) {

@@ -79,6 +79,7 @@ public final class ChunkDesks {
         devices.slow(draft, follow.getSlowDevicesList());
         answer.addAllHealing(healing.foundBad(draft, follow.getDamagedList()));
         follow.getSalvageList().forEach(block -> salvage.heard(draft, block));
+        follow.getVerifyingList().forEach(protection::progressed);
         verification.heard(draft, rid, follow);
         placement.compaction.heard(draft, rid, follow, answer);
         copies.ended(draft, rid, follow.getEnded(), nowNanos);

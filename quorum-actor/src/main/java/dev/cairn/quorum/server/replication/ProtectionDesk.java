@@ -2,15 +2,18 @@ package dev.cairn.quorum.server.replication;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.Verification;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.VerificationState;
 import dev.cairn.replication.planner.MissingSums;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Protection;
 import dev.cairn.replication.planner.Spread;
+import dev.cairn.replication.planner.VerificationBacklog;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -34,6 +37,8 @@ final class ProtectionDesk {
     /// The bytes that jobs had copied at the last ticks of the present repair, oldest first.
     private final Deque<Long> samples = new ArrayDeque<>();
     private final MissingSums missingSums = new MissingSums();
+    private final ProtectionEstimator estimator;
+    private CopiesReport latest = CopiesReport.getDefaultInstance();
     private long copiedBeforeBytes;
     private long stalledTicks;
     private CopiesReport counted = CopiesReport.getDefaultInstance();
@@ -52,6 +57,14 @@ final class ProtectionDesk {
         this.verification = verification;
         this.unixSeconds = unixSeconds;
         tick = settings.tick();
+        estimator = new ProtectionEstimator(tick);
+    }
+
+    void progressed(Verification pass) {
+        var device = state.chunks().device(pass.getDevice());
+        if (device != null && device.getVerifyVersion() == pass.getVersion()) {
+            estimator.progressed(pass);
+        }
     }
 
     /// The room that the devices of `spread` would lack for all copies, even after compaction.
@@ -77,6 +90,8 @@ final class ProtectionDesk {
         if (samples.size() > RATE_OVER.dividedBy(tick)) {
             samples.removeFirst();
         }
+        estimator.tick(latest, copies.copiedBytes(), copies.workers().size(),
+                map.devices().stream().anyMatch(device -> VerificationState.of(device).isRunning()));
     }
 
     CopiesReport.Builder report(boolean withUsage) {
@@ -91,6 +106,7 @@ final class ProtectionDesk {
         if (withUsage || due || weakened || !situation.equals(countedFor)) {
             var spread = new Spread(map.devices(), map.policy(), unixSeconds.getAsLong());
             counted = Protection.report(map, state.pools(), spread, missingSums, withUsage).build();
+            estimator.expectVerification(verificationBacklog(), map.hasParity());
             countedFor = situation;
             countedMissing = Set.copyOf(map.missing().keySet());
             countedVersion = map.version();
@@ -120,7 +136,14 @@ final class ProtectionDesk {
                         / Math.max(1, tick.multipliedBy(samples.size() - 1).toMillis()));
             }
         }
+        estimator.estimate(report, Spread.repairBytesPerSecond(map.policy(), map.devices().size())).ifPresent(report::setEstimate);
+        latest = report.build();
         return report;
+    }
+
+    private Map<Integer, Long> verificationBacklog() {
+        return !verification.isPossible() ? Map.of() : new VerificationBacklog(state.chunks(), verification.dropRule())
+                .bytes(state.pools(), counted.getUnplacedBytes() > 0 && placement.lacksRoom());
     }
 
     private static long bytes(Map<Copy, ExtentSet> blocks, Predicate<Copy> which) {
