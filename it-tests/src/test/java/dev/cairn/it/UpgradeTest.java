@@ -83,6 +83,11 @@ class UpgradeTest {
     }
 
     @Test
+    void a_cluster_of_version_0_6_and_its_restore_points_open_whole() throws IOException {
+        play("stored_points", "0.6-points");
+    }
+
+    @Test
     void the_journal_on_the_disks_of_version_0_4_brings_its_cluster_back() throws IOException {
         play("stored_disks", "0.4-copies");
     }

@@ -40,7 +40,7 @@ class FieldNumbersTest {
             .map(Descriptor::getFile).toList();
 
     @ParameterizedTest
-    @ValueSource(strings = {"format-2", "format-3", "format-4", "0.4", "0.5"})
+    @ValueSource(strings = {"format-2", "format-3", "format-4", "0.4", "0.5", "0.6"})
     void every_field_of_a_release_is_unchanged(String release) throws IOException {
         var changed = released(release).entrySet();
         changed.removeAll(present().entrySet());

@@ -1,17 +1,18 @@
 #!/bin/bash
 # Makes a test volume as kill -9 leaves it, and the manifest of its files. Run it as root, once for each new format.
 #
-#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity] writes NAME.tar.zst and NAME.manifest.gz beside this script
+#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity|points] writes NAME.tar.zst and NAME.manifest.gz beside this script
 #
 #   everything  one of everything; needs format 2 or later, and includes snapshots and recorded sums from format 3 on
 #   power-cut   a file whose synced contents are in the journal only; for format 1
 #   cluster     three quorum slots, each with loop devices of its own (format 1 may give up on one of the mounts)
 #   copies      three machines with a disk each, and a directory tier that is encrypted and compressed; needs format 4 or later
 #   parity      the same with two disks each, and 4+2; needs format 5 or later
+#   points      as copies, with a snapshot and two restore points; needs version 0.6 or later
 set -euo pipefail
 cairn=$(realpath "$1") name=$2 kind=${3:-everything} here=$(dirname "$(realpath "$0")")
 work=$(mktemp -d) loops=() owned=false
-[[ ! $kind =~ copies|parity ]] || owned=true
+[[ ! $kind =~ copies|parity|points ]] || owned=true
 state=$work/$name mount=$work/m0
 mkdir "$work"/m{0,1,2}
 
@@ -90,6 +91,22 @@ elif $owned; then
     "$cairn" tier key new "$state/tier.key"
     "$cairn" tier add --key "$state/tier.key" --compress cold "$state/bucket" .
     printf 'copy.after = 0s\n' >>.cairn/tiers/cold/policy.conf
+    if [ "$kind" = points ]; then
+        # Only the points have the database, because its files are too young for a copy.
+        printf 'history.keep = 36500 days\n' >>.cairn/tiers/cold/policy.conf
+        "$cairn" tier run --once cold .
+        printf 'copy.after = 1 day\n' >>.cairn/tiers/cold/policy.conf
+        mkdir db
+        for day in monday tuesday; do
+            rm -f db/*.log
+            echo $day | tee db/table db/index >db/$day.log
+            "$cairn" tier run --once --point cold .
+            sleep 2
+            date -u +%FT%TZ >"$state/$day"
+        done
+        "$cairn" snapshot create tuesday .
+        echo wednesday >db/table
+    fi
     "$cairn" tier run --once cold .
 else
     # Converted, some of these xattrs need one more item.

@@ -318,6 +318,17 @@ def stored_copies(name):
     run('diff', '-r', 'out/files', 'm0/files')
 
 
+def stored_points(name):
+    """Each restore point gives its own day, and the snapshot of the volume does too."""
+    stored_copies(name)
+    for day, choice in ('monday', ['--at', read('monday').strip()]), ('tuesday', []):
+        cairn('tier', 'extract', '--point', *choice, '--to', f'out-{day}', '--key', 'tier.key', os.path.abspath('bucket'))
+        same({file: read(f'out-{day}/db/{file}') for file in os.listdir(f'out-{day}/db')},
+             dict.fromkeys(['table', 'index', f'{day}.log'], day + '\n'))
+        run('diff', '-r', f'out-{day}/files', 'm0/files')
+    run('diff', '-r', 'out-tuesday/db', 'm1/.snapshots/tuesday/db')
+
+
 def stored_disks(name):
     """The disks of two machines bring the volume back without any state."""
     unpack(name, 'old')

@@ -114,6 +114,14 @@ if 'CAIRN_JSON' not in os.environ and cairn('snapshot create --json then m'):
                     'device list m', 'scrub schedule m'):
         cairn(command + ' --json')
     until(lambda: '"last_scrub"' in fetch('GET /status')[1])
+    if '--point' in run('tier run --help').stdout:
+        bucket = os.path.abspath('bucket')
+        os.remove('m/away')
+        cairn('tier add cold {bucket} m', bucket=bucket)
+        cairn('tier run --once --point cold m')
+        cairn('tier status --all m --json')
+        cairn('tier verify cold m --json')
+        until(lambda: '"point_sec"' in fetch('GET /status')[1])
 
 until(lambda: json.loads(fetch('GET /history')[1])['rows'])
 for route in 'GET /', 'GET /metrics', 'GET /status', 'GET /health', 'GET /ready', 'GET /history', 'GET /none', 'GET /sync', 'POST /mount':
