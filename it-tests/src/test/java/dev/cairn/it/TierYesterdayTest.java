@@ -276,7 +276,10 @@ class TierYesterdayTest {
             copy();
             cairn("tier extract ../store --to ../out").orFail();
             cairn("tier extract ../store --to ../out").orFail();
-            var again = cairn("tier extract ../store --to ../out --at " + good);
+            assertThat(cairn("tier extract ../store --to ../out --at " + good).err()).contains("holds the latest state");
+            // Some disks and earlier versions keep no record of the state.
+            sh("cp -r --preserve=mode,timestamps ../out ../unmarked");
+            var again = cairn("tier extract ../store --to ../unmarked --at " + good);
             assertThat(again.out() + again.err()).containsOnlyOnce("another version is at");
         }
     }

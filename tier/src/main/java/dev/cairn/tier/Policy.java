@@ -14,6 +14,7 @@ import dev.cairn.tier.store.HistoryPolicy;
 import java.nio.file.FileSystems;
 import java.nio.file.Path;
 import java.nio.file.PathMatcher;
+import java.text.Normalizer;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -42,7 +43,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         }
     }
 
-    /// A restore point lasts as long as the history, so a shorter history has none.
+    /// A restore point expires after `history.keep`. None is made if it would expire before the next one is due.
     public boolean makesPoints() {
         return history.keep().compareTo(pointEvery) > 0;
     }
@@ -69,6 +70,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         /// Another one means that files are wanted now which were passed over.
         public String fingerprint() {
             var widened = only.stream().anyMatch(pattern -> pattern.withoutDirectories().isPresent()) ? "**/" : "";
+            if (!PathPattern.isAscii(only.toString())) widened += "NFC";
             return Integer.toHexString((only + widened + "|" + except + "|" + sizeMin + "|" + sizeMax + "|" + new TreeSet<>(projects)).hashCode());
         }
 
@@ -131,7 +133,8 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             // Shells complete a directory's name with a slash, and find(1) begins its paths with a dot.
             var rooted = text.startsWith("./") ? text.substring(1) : text;
             glob = rooted.matches("/+") ? "*" : rooted.endsWith("/") ? "/" + rooted.replaceAll("^/+|/+$", "") : rooted;
-            matchers = javaGlobs(glob.replaceFirst("^/", "")).map(one -> FileSystems.getDefault().getPathMatcher("glob:" + one)).toList();
+            matchers = Stream.of(glob, composed(glob)).distinct().flatMap(form -> javaGlobs(form.replaceFirst("^/", "")))
+                    .map(one -> FileSystems.getDefault().getPathMatcher("glob:" + one)).toList();
         }
 
         /// With and without each `**/`. Braces cannot say that, because they do not nest.
@@ -148,7 +151,20 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             return found.find() ? Optional.of(found.replaceAll("").replaceFirst("^/?", "/")) : Optional.empty();
         }
 
+        static boolean isAscii(String text) {
+            return text.chars().allMatch(letter -> letter < 128);
+        }
+
+        static String composed(String text) {
+            return Normalizer.normalize(text, Normalizer.Form.NFC);
+        }
+
+        /// Keyboards write an accented letter as one character, and macOS as a letter and an accent. Both look the same.
         boolean matches(String path) {
+            return matchesExactly(path) || (!isAscii(glob) && matchesExactly(composed(path)));
+        }
+
+        private boolean matchesExactly(String path) {
             var whole = Path.of(path);
             for (int names = 1; names <= whole.getNameCount(); names++) {
                 var part = glob.contains("/") ? whole.subpath(0, names) : whole.getName(names - 1);

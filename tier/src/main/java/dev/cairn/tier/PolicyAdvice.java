@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /// Compares a valid policy with its volume, and says where the policy cannot do what it seems to.
 public final class PolicyAdvice {
@@ -32,8 +33,10 @@ public final class PolicyAdvice {
         warnings.addAll(aboutSelection(policy.copy(), root, mountPoints));
         warnings.addAll(aboutRepeats(ConfigText.read(dir.policyFile()), policy));
         if (policy.keepDeleted().compareTo(policy.history().keep()) < 0) {
-            warnings.add("the copies of deleted files stay for history.keep, which is longer than deleted.keep: lower it to free them");
+            warnings.add("the copies of deleted files stay for history.keep, which is longer than deleted.keep: "
+                    + "raise deleted.keep to undelete them for as long");
         }
+        aboutPoints(policy).ifPresent(warnings::add);
         var stores = new HashSet<String>();
         for (var other : TierDirectory.all(root)) {
             try {
@@ -47,10 +50,19 @@ public final class PolicyAdvice {
             }
         }
         if (policy.release().copies() > stores.size()) {
-            warnings.add("release.copies wants %d stores, and the volume has %d, so nothing is released: add a tier, or lower it"
+            warnings.add("release.copies wants %d stores, and the volume has %d, so nothing is released: add a tier"
                     .formatted(policy.release().copies(), stores.size()));
         }
         return warnings;
+    }
+
+    static Optional<String> aboutPoints(Policy policy) {
+        boolean wantsPoints = !policy.pointEvery().equals(Policy.FOREVER)
+                && (policy.history().keeps() || policy.isWritten("history.point-every"));
+        return !wantsPoints || policy.makesPoints() ? Optional.empty() : Optional.of(
+                "no restore points are made, because history.point-every (%s) is not shorter than history.keep (%s): raise history.keep%s"
+                        .formatted(policy.settings().get("history.point-every").text(), policy.settings().get("history.keep").text(),
+                                policy.history().keeps() ? ", or lower history.point-every" : ""));
     }
 
     /// Appending a line is a way to change a setting. But a line that `tier add` has written must not silently undo the operator's.
@@ -121,7 +133,7 @@ public final class PolicyAdvice {
         }
         var path = Path.of("");
         for (int i = 0; glob.contains("/") && i < names.size() && names.get(i).matches("[^*?\\[{\\\\]+"); i++) {
-            path = path.resolve(names.get(i));
+            path = path.resolve(spelling(root.resolve(path), names.get(i)));
             if (Files.isSymbolicLink(root.resolve(path)) && (i < names.size() - 1 || Files.isDirectory(root.resolve(path)))) {
                 return Optional.of("/" + path + " is a symbolic link, and patterns follow none: name its target");
             }
@@ -133,5 +145,14 @@ public final class PolicyAdvice {
             }
         }
         return Optional.empty();
+    }
+
+    /// The name as the directory has it, whose accents may be composed differently.
+    private static String spelling(Path dir, String name) {
+        if (Policy.PathPattern.isAscii(name) || Files.exists(dir.resolve(name), LinkOption.NOFOLLOW_LINKS)) {
+            return name;
+        }
+        return Stream.ofNullable(dir.toFile().list()).flatMap(Stream::of)
+                .filter(other -> Policy.PathPattern.composed(other).equals(Policy.PathPattern.composed(name))).findFirst().orElse(name);
     }
 }

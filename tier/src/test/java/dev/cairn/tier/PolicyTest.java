@@ -8,6 +8,7 @@ import dev.cairn.tier.store.HistoryPolicy;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.text.Normalizer;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.Function;
@@ -138,5 +139,30 @@ class PolicyTest {
         assertThat(PolicyAdvice.aboutRepeats(text, Policy.parse(text))).singleElement().asString().startsWith("release.copies is 2 in line");
         text = fresh + "release.after = 0\nrelease.after = never\nrelease.copies = 2\n";
         assertThat(PolicyAdvice.aboutRepeats(text, Policy.parse(text))).isEmpty();
+    }
+
+    @Test
+    void a_pattern_matches_however_its_accents_are_composed(@TempDir Path root) throws IOException {
+        var forms = List.of("Büro", Normalizer.normalize("Büro", Normalizer.Form.NFD));
+        for (var name : forms) {
+            var dir = Files.createDirectory(root.resolve(name));
+            for (var written : forms) {
+                assertThat(wants("only = [\"/" + written + "\"]", name + "/f", 1)).isTrue();
+                assertThat(wants("except = [\"" + written + "*\"]", "d/" + name + ".odt", 1)).isFalse();
+                assertThat(wants("only = [\"" + written + "\"]", "Buro", 1)).isFalse();
+                assertThat(PolicyAdvice.aboutSelection(parse("copy.only = [\"/" + written + "\"]").copy(), root, List.of())).isEmpty();
+            }
+            Files.delete(dir);
+        }
+    }
+
+    @Test
+    void a_policy_that_can_keep_no_point_gets_a_warning() {
+        for (var history : List.of("keep = 30 days, point-every = 1 month", "keep = 1 day", "point-every = 1 day")) {
+            assertThat(PolicyAdvice.aboutPoints(parse("history { " + history + " }")).orElseThrow()).contains("no restore points", "point-every");
+        }
+        for (var history : List.of("keep = 30 days", "keep = 1 day, point-every = never", "keep = 0")) {
+            assertThat(PolicyAdvice.aboutPoints(parse("history { " + history + " }"))).isEmpty();
+        }
     }
 }

@@ -145,7 +145,7 @@ public record Condition(Name name, String what, String action) {
         TIER_TROUBLE(Severity.WARNING, "'cairn tier status DIR' says what is not copied yet, which files cannot be read, and what to do"),
         /// A change has been due for longer than `copy.warn-after`, and the tier does not have it.
         TIER_BEHIND(Severity.WARNING, TierFinding.BEHIND.action("NAME")),
-        /// Files have changed during every attempt to copy them, for longer than `copy.warn-after`.
+        /// Files have changed during every attempt to copy them for longer than `copy.warn-after`, and are in no recent restore point.
         TIER_UNPROTECTED(Severity.WARNING, TierFinding.UNPROTECTED.action("NAME")),
         /// A tier has completed no restore point for twice `history.point-every`.
         TIER_POINT_OVERDUE(Severity.WARNING, TierFinding.POINT_OVERDUE.action("NAME")),

@@ -23,6 +23,7 @@ import dev.cairn.tier.health.Backlog;
 import dev.cairn.tier.health.MountedTier;
 import dev.cairn.tier.health.TierFinding;
 import dev.cairn.tier.reclaim.ExpiryClock;
+import dev.cairn.tier.reclaim.HeldFiles;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.HistoryPolicy;
 import dev.cairn.tier.verify.Verifier;
@@ -75,6 +76,8 @@ public final class TierHealth {
             PolicyAdvice.of(dir, policy).forEach(warning -> report.addWarnings(dir.policyFile() + ": " + warning));
             health.describeKeeping(policy);
             health.describeBacklog();
+            HeldFiles.describe(volume, tier, policy.withCopies(health.copiesWanted()).release(), Instant.now().getEpochSecond(), all)
+                    .forEach(report::addWarnings);
             for (var other : dir.sharedWith()) report.addWarnings(sharedWith(dir.name(), other));
             Batches.unfinished(volume, volume.state(dir.name()), policy.copy().fingerprint(),
                     change -> health.count(change, policy.copy()));
@@ -92,6 +95,7 @@ public final class TierHealth {
         var state = volume.state(tier.name());
         var keep = new KeepFile(state).read(policy, Instant.now().getEpochSecond());
         describeHistory(KeepRules.history(keep, policy));
+        new PointFile(state).readProgress().ifPresent(report::setPointProgress);
         var trouble = new PointFile(state).read().getTrouble();
         if (policy.makesPoints() && !trouble.isEmpty()) {
             report.addWarnings("the last restore point is not complete: " + trouble);
@@ -132,7 +136,12 @@ public final class TierHealth {
         for (var row : backlog.busyFiles()) {
             var path = volume.path(row.getIno());
             if (path != null || DirectoryEntry.of(row.getDir(), row.getPath()).holder(volume) != 0) {
-                report.addUnprotected(volume.root + "/" + (path != null ? path : row.getPath().toStringUtf8()));
+                var whole = volume.root + "/" + (path != null ? path : row.getPath().toStringUtf8());
+                if (backlog.isInRecentPoint(row)) {
+                    report.addBusyInPoint(whole);
+                } else {
+                    report.addUnprotected(whole);
+                }
             }
         }
         // The description of the history reports its locks, by the policy as it is now.
@@ -142,10 +151,11 @@ public final class TierHealth {
 
     private void describeHistory(HistoryPolicy policy) throws IOException {
         var pass = HistorySweep.last(volume.state(tier.name()));
+        long lockedUntil = HistorySweep.lockedUntilSeconds(volume.state(tier.name()), policy);
         report.setHistoryKeepSec(policy.keep().toSeconds()).setHistoryCountedSec(pass.getStartedSec()).setHistoryFromSec(pass.getFromSec())
-                .setHistoryLockedUntilSec(pass.getLockedUntilSec()).setHistoryVersions(pass.getVersions())
+                .setHistoryLockedUntilSec(lockedUntil).setHistoryVersions(pass.getVersions())
                 .setHistoryBytes(pass.getBytes()).setHistoryCatalogueBytes(pass.getCatalogueBytes());
-        if (policy.locks() && pass.getLockedUntilSec() < Instant.now().plus(policy.lockedKeep()).getEpochSecond()) {
+        if (policy.locks() && lockedUntil < Instant.now().plus(policy.lockedKeep()).getEpochSecond()) {
             report.addProblems("the history is not locked for all of history.keep: 'cairn tier run " + tier.name()
                     + " DIR' locks it, or says why it cannot");
         }
@@ -225,7 +235,8 @@ public final class TierHealth {
                     + "then run 'cairn tier verify " + tier.name() + " DIR'");
         }
         if (Verifier.catalogueProblem(verified) != null) report.addProblems(Verifier.catalogueProblem(verified));
-        findUnreadable(tier.lost(), "lost", "the lost files had no copy when the volume was restored: write them again or delete them");
+        findUnreadable(tier.lost(), "lost", "the lost files had no copy when the volume was restored: look for them in the old "
+                + "volume's restore points and earlier states, then write them again or delete them");
     }
 
     private void findUnreadable(String note, String why, String advice) throws IOException {

@@ -42,6 +42,7 @@ import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.LongConsumer;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -86,8 +87,9 @@ public final class Copier {
 
     /// Throws when the store as a whole does not work. The batch stays then.
     ///
-    /// @param progress runs whenever contents have been read
-    public void work(Batch batch, Policy.Copying wanted, Runnable progress) throws IOException {
+    /// @param heartbeat runs whenever contents have been read
+    public void work(Batch batch, Policy.Copying wanted, Runnable heartbeat) throws IOException {
+        LongConsumer progress = _ -> heartbeat.run();
         // After a failed attempt this fails first while the store is away, so the batch does not grow with each attempt.
         users.register(!batch.loose.isEmpty());
         for (var line : batch.lines) {
@@ -129,7 +131,9 @@ public final class Copier {
     }
 
     /// Copies files in a batch of their own. The caller closes it, and leaves the rest of its work to whoever takes it next.
-    Batch uploadAhead(List<Row> files, Policy.Copying wanted, Runnable progress) throws IOException {
+    ///
+    /// @param progress hears the number of bytes whenever contents have been read
+    Batch uploadAhead(List<Row> files, Policy.Copying wanted, LongConsumer progress) throws IOException {
         var batch = context.batches().take(context.batches().add(files.stream().map(Batches::changed).toList()));
         if (batch == null) {
             // Another copier was faster, and may wait for this one.
@@ -265,7 +269,7 @@ public final class Copier {
         return online;
     }
 
-    private void copy(Batch batch, Upload upload, Runnable progress) throws IOException {
+    private void copy(Batch batch, Upload upload, LongConsumer progress) throws IOException {
         var first = upload.files().getFirst();
         var contents = List.of(first.ino(), first.version());
         if (!upload.isPack() && !sending.add(contents)) {
@@ -316,7 +320,7 @@ public final class Copier {
         }
     }
 
-    private void store(Batch batch, Upload upload, Runnable progress) throws IOException {
+    private void store(Batch batch, Upload upload, LongConsumer progress) throws IOException {
         var object = upload.key(batch.newId());
         var replaced = upload.files().stream().map(tier::copy).filter(Objects::nonNull).map(TierCopy::object);
         batch.writeDown(Stream.concat(Stream.of(object), replaced).toList());
@@ -365,12 +369,13 @@ public final class Copier {
         void because(TierFile file, IOException why) throws IOException;
     }
 
-    Map<TierFile, TierCopy> storeContents(String object, Upload upload, Runnable progress, LeftOut leftOut) throws IOException {
+    Map<TierFile, TierCopy> storeContents(String object, Upload upload, LongConsumer progress, LeftOut leftOut) throws IOException {
         return upload.isPack() ? storePack(object, upload.files(), progress, leftOut)
                 : Map.of(upload.files().getFirst(), storeFile(object, upload.files().getFirst(), progress));
     }
 
-    private Map<TierFile, TierCopy> storePack(String object, List<TierFile> files, Runnable progress, LeftOut leftOut) throws IOException {
+    private Map<TierFile, TierCopy> storePack(String object, List<TierFile> files, LongConsumer progress, LeftOut leftOut)
+            throws IOException {
         var copies = new LinkedHashMap<TierFile, TierCopy>();
         try (var arena = Arena.ofShared()) {
             long unread = files.stream().mapToLong(TierFile::size).sum();
@@ -394,7 +399,8 @@ public final class Copier {
         return copies;
     }
 
-    private TierCopy readSmall(TierFile planned, String object, MemorySegment pack, long offset, Runnable progress) throws IOException {
+    private TierCopy readSmall(TierFile planned, String object, MemorySegment pack, long offset, LongConsumer progress)
+            throws IOException {
         var file = planned;
         for (int tries = 1; ; tries++) {
             try (var source = new FileContents(context, file, false, progress)) {
@@ -409,7 +415,7 @@ public final class Copier {
         }
     }
 
-    private TierCopy storeFile(String object, TierFile file, Runnable progress) throws IOException {
+    private TierCopy storeFile(String object, TierFile file, LongConsumer progress) throws IOException {
         try (var contents = new FileContents(context, file, volume.hasFormat(Formats.V3), progress)) {
             store.put(object, contents);
             byte[] map = contents.layout.text();
@@ -423,7 +429,7 @@ public final class Copier {
             }
             // The note of a copy of one piece has the SHA-256 already. Other parts are sent in parallel, so it takes a second read.
             if (copy.keys().size() > 1 && volume.hasFormat(Formats.V3)) {
-                contents.online.recordDigest(progress);
+                contents.online.recordDigest(() -> progress.accept(0));
             }
             return copy;
         }

@@ -14,6 +14,7 @@ import dev.cairn.tier.store.StoreException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.util.function.LongConsumer;
 
 /// One version of a file, as the contents of an object. Online blocks come from the volume. Offline blocks come straight from the
 /// previous copy, so copying needs no room on the data device.
@@ -30,7 +31,7 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
     private final Volume volume;
     private final ObjectStore store;
     private final TierFile file;
-    private final Runnable progress;
+    private final LongConsumer progress;
     /// The ranges that come from `previous`, and those that are offline. The difference is holes.
     private final Ranges archived = new Ranges();
     private final Ranges offline = new Ranges();
@@ -39,7 +40,7 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
     /// Opens the file.
     ///
     /// @param keepHoles false: holes become zeros
-    FileContents(TierContext context, TierFile file, boolean keepHoles, Runnable progress) throws IOException {
+    FileContents(TierContext context, TierFile file, boolean keepHoles, LongConsumer progress) throws IOException {
         volume = context.volume();
         store = context.store();
         this.file = file;
@@ -113,7 +114,7 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
             throw new Changed();
         }
         PartSums.sum(sums, layout, offset, into);
-        progress.run();
+        progress.accept(into.byteSize());
     }
 
     private void requireUnchanged() throws IOException {

@@ -44,18 +44,20 @@ final class PointContents {
     private final Volume snapshot;
     private final SnapshotInfo info;
     private final Policy.Copying wanted;
+    private final PointMeter meter;
     private final Map<Long, CatalogueInode> lines = new LinkedHashMap<>();
     /// The files without a copy so far, each with a name that the policy selects.
     private final Map<TierFile, Row> lacking = new LinkedHashMap<>();
-    private final List<TierCopy> fromSnapshot = new ArrayList<>();
+    private final Map<TierFile, TierCopy> fromSnapshot = new LinkedHashMap<>();
 
-    PointContents(TierContext context, Copier copier, Volume snapshot, SnapshotInfo info, Policy.Copying wanted) {
+    PointContents(TierContext context, Copier copier, Volume snapshot, SnapshotInfo info, Policy.Copying wanted, PointMeter meter) {
         this.context = context;
         tier = context.tier();
         this.copier = copier;
         this.snapshot = snapshot;
         this.info = info;
         this.wanted = wanted;
+        this.meter = meter;
     }
 
     /// Returns the lines of these inodes.
@@ -65,9 +67,11 @@ final class PointContents {
         for (long ino : inos) {
             var line = snapshot.describe(ino, info.getSeq(), tier);
             lines.put(ino, line);
-            if (line.getSize() > 0 && (line.getCopy().isEmpty() || damaged.contains(ino))) {
-                select(line);
+            if (line.getSize() > 0 && (line.getCopy().isEmpty() || damaged.contains(ino)) && !select(line)) {
+                // The file was copied before the policy left it out. Those contents are not of this moment.
+                lines.put(ino, line.toBuilder().clearOlderCopy().build());
             }
+            meter.described();
         }
         if (lacking.isEmpty()) {
             pin();
@@ -82,19 +86,27 @@ final class PointContents {
         return lacking.keySet().stream().map(TierFile::ino).toList();
     }
 
-    private void select(CatalogueInode line) throws IOException {
+    /// The files that have changed since the snapshot, so that only the point has these contents.
+    List<Long> busy() {
+        return fromSnapshot.keySet().stream().map(TierFile::ino).toList();
+    }
+
+    /// Returns whether the file is to be copied.
+    private boolean select(CatalogueInode line) throws IOException {
         var file = snapshot.file(line.getIno());
         if (file == null || tier.hasLost(file, file.version())) {
-            return;
+            return false;
         }
         for (var name : line.getNamesList()) {
             var path = ByteString.copyFromUtf8(name.getDir() == Volume.ROOT ? "" : snapshot.path(name.getDir()) + "/")
                     .concat(ByteString.copyFrom(Catalogue.bytes(name.getName())));
             if (wanted.wants(path.toStringUtf8(), file.size(), file.project())) {
                 lacking.put(file, Row.newBuilder().setIno(file.ino()).setDir(name.getDir()).setPath(path).build());
-                return;
+                meter.lacks(file.size());
+                return true;
             }
         }
+        return false;
     }
 
     /// No sweep deletes what an open batch has stored or written down, so the batch guards the objects until they are pinned.
@@ -106,7 +118,7 @@ final class PointContents {
                 rows.add(file.getValue());
             }
         }
-        try (var batch = copier.uploadAhead(rows, wanted, () -> {})) {
+        try (var batch = copier.uploadAhead(rows, wanted, meter::uploaded)) {
             while (lacking.keySet().stream().anyMatch(copier::isSending)) {
                 pause.accept(Duration.ofSeconds(1));
             }
@@ -157,9 +169,9 @@ final class PointContents {
             // No file will ever lose this object, so only its batch can have it expire.
             batch.writeDown(List.of(object));
             try {
-                var copies = reader.storeContents(object, upload, () -> {}, PointContents::failed);
+                var copies = reader.storeContents(object, upload, meter::uploaded, PointContents::failed);
                 copies.forEach(this::found);
-                fromSnapshot.addAll(copies.values());
+                fromSnapshot.putAll(copies);
             } catch (IOException e) {
                 failed(upload.files().getFirst(), e);
             }
@@ -180,10 +192,10 @@ final class PointContents {
 
     /// The copies of files get pins too, because a copy can be replaced before the catalogue has heard of it.
     private void pin() throws IOException {
-        var objects = new HashSet<>(fromSnapshot.stream().map(TierCopy::object).toList());
+        var objects = new HashSet<>(fromSnapshot.values().stream().map(TierCopy::object).toList());
         var shared = lines.values().stream().map(TierCopy::of).filter(copy -> copy != null && objects.add(copy.object()));
         long pastMillis = 1000 * Math.min(context.state().createdSeconds(Batches.PLACE), info.getCreatedSeconds());
-        var pins = Pins.lines(fromSnapshot.stream().map(TierCopy::toString).toList(), shared.map(TierCopy::toString).toList(),
+        var pins = Pins.lines(fromSnapshot.values().stream().map(TierCopy::toString).toList(), shared.map(TierCopy::toString).toList(),
                 info.getSeq(), pastMillis - CatalogueTree.CLOCK_SKEW_MILLIS);
         if (!pins.isEmpty()) {
             HistorySweep.added(context, context.catalogue().write(pins), pins);

@@ -14,11 +14,14 @@ import dev.cairn.tier.Policy;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.Volume;
+import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.transaction.TemporarySnapshots;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Consumer;
@@ -37,8 +40,9 @@ import org.slf4j.LoggerFactory;
 public final class PointMaker {
     private static final Logger LOG = LoggerFactory.getLogger(PointMaker.class);
     private static final int INODES_PER_PART = 10_000;
-    /// Their numbers must fit into one extended attribute.
+    /// The numbers of both kinds of files must fit into one extended attribute.
     private static final int UNCOPIED_MAX = 1000;
+    private static final int BUSY_MAX = 1000;
 
     private final TierContext context;
     private final Copier copier;
@@ -85,6 +89,9 @@ public final class PointMaker {
         if (last.getUnderWay() || state.exists(PointFile.REQUESTED) || state.exists(PointFile.DAMAGED)) {
             return true;
         }
+        if (policy.makesPoints() && PointRules.mayHaveOutdatedCopies(last.getChain(), policy.copy())) {
+            return true;
+        }
         return policy.makesPoints()
                 && PointRules.isDue(last, policy.pointEvery().toSeconds(), state.createdSeconds(Batches.PLACE), context.nowSeconds(), once)
                 && !PointRules.hasBacklog(context.batches().cursor(), policy.copy(), context.nowSeconds());
@@ -92,7 +99,7 @@ public final class PointMaker {
 
     private void attempt(PointState.Builder state, Policy.Copying wanted) throws IOException {
         boolean damaged = context.state().exists(PointFile.DAMAGED);
-        if (damaged || PointRules.isTooLong(state.getChain()) || !state.getChain().getCopying().equals(wanted.fingerprint())) {
+        if (damaged || PointRules.isTooLong(state.getChain()) || !state.getChain().getCopying().equals(PointRules.selection(wanted))) {
             state.clearChain();
         }
         file.write(state.setUnderWay(true).setStartedSec(context.nowSeconds()).build());
@@ -141,12 +148,15 @@ public final class PointMaker {
         private final PointState.Builder state;
         private final Policy.Copying wanted;
         private final Set<Long> pending = new LinkedHashSet<>();
+        private final List<Long> busy = new ArrayList<>();
+        private final PointMeter meter;
 
         Walk(SnapshotInfo info, Volume snapshot, PointState.Builder state, Policy.Copying wanted) {
             this.info = info;
             this.snapshot = snapshot;
             this.state = state;
             this.wanted = wanted;
+            meter = new PointMeter(context, state.getStartedSec());
         }
 
         void run() throws IOException {
@@ -180,7 +190,8 @@ public final class PointMaker {
 
         private ListChanges begin() {
             if (state.getChain().getLastPart().isEmpty()) {
-                state.setChain(PointState.Chain.newBuilder().setCopying(wanted.fingerprint()).setFromSeq(1).setFirstSeq(info.getSeq()));
+                state.setChain(PointState.Chain.newBuilder().setCopying(PointRules.selection(wanted)).setFromSeq(1)
+                        .setFirstSeq(info.getSeq()));
             }
             var chain = state.getChain();
             pending.addAll(chain.getUncopiedList());
@@ -205,8 +216,9 @@ public final class PointMaker {
 
         /// @param nextSeq with this part, the chain has every change before this seq
         private void addPart(long nextSeq) throws IOException {
-            var contents = new PointContents(context, copier, snapshot, info, wanted);
+            var contents = new PointContents(context, copier, snapshot, info, wanted, meter);
             var lines = contents.store(pending, pause);
+            contents.busy().stream().limit(BUSY_MAX - busy.size()).forEach(busy::add);
             var uncopied = new TreeSet<>(state.getChain().getUncopiedList());
             uncopied.removeAll(pending);
             uncopied.addAll(contents.uncopied());
@@ -235,19 +247,23 @@ public final class PointMaker {
                 throw new IOException("one of its parts has vanished from " + context.store() + ", so the next attempt begins anew");
             }
             var flaw = chain.getUncopiedCount() == 0 ? info.getCaveat() : lack(chain.getUncopiedCount(), chain.getUncopied(0));
-            var marker = context.points().addMarker(chain.getLastPart(), info, flaw);
+            var marker = context.points().addMarker(chain.getLastPart(), info, flaw, chain.getUncopiedList());
             var history = context.history().get();
             if (history.locks()) {
-                var until = history.lockedUntil(context.clock().instant());
+                var until = history.lockedUntil(Instant.ofEpochSecond(Math.min(info.getCreatedSeconds(), context.nowSeconds())));
                 int locked = until.getEpochSecond() == chain.getLockedUntilSec() ? chain.getLockedParts() : 0;
-                context.store().retainAll(Stream.concat(parts.reversed().stream().skip(locked), Stream.of(marker)).toList(), until,
-                        history.isCompliance());
-                chain.setLockedUntilSec(until.getEpochSecond()).setLockedParts(parts.size());
+                if (HistorySweep.lockNew(context, Stream.concat(parts.reversed().stream().skip(locked), Stream.of(marker)), until)) {
+                    chain.setLockedUntilSec(until.getEpochSecond()).setLockedParts(parts.size());
+                }
             }
             if (chain.getFirstPointWeight() == 0) {
                 chain.setFirstPointWeight(chain.getWeight());
             }
-            state.setTrouble(flaw).setCompleteSec(flaw.isEmpty() ? info.getCreatedSeconds() : state.getCompleteSec());
+            state.setTrouble(flaw);
+            if (flaw.isEmpty()) {
+                state.setCompleteSec(info.getCreatedSeconds()).setCompleteCopying(wanted.fingerprint()).clearCompleteBusyInos()
+                        .addAllCompleteBusyInos(busy);
+            }
         }
     }
 }

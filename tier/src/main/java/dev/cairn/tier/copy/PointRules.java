@@ -32,11 +32,21 @@ final class PointRules {
         return cursor.getWaiting() && nowSeconds - cursor.getCaughtUpSec() > 2 * wanted.maxDelay().toSeconds();
     }
 
+    /// A chain is continued only under the same selection. In a chain of version 0.6, files that are left out may have outdated copies.
+    static String selection(Policy.Copying wanted) {
+        return wanted.fingerprint() + (wanted.wantsAll() ? "" : "/current");
+    }
+
+    /// The newest point of such a chain counts as complete and may not be, so the next one does not wait.
+    static boolean mayHaveOutdatedCopies(PointState.Chain chain, Policy.Copying wanted) {
+        return !wanted.wantsAll() && chain.getCopying().equals(wanted.fingerprint());
+    }
+
     static long weight(int lines) {
         return (long) WEIGHT_PER_PART + lines;
     }
 
-    /// Describing every inode again costs no more than the changes since the last time have.
+    /// A restore reads the whole chain. Once that has doubled, a new chain costs no more than the parts that were added to the old one.
     static boolean isTooLong(PointState.Chain chain) {
         return chain.getFirstPointWeight() != 0 && chain.getWeight() > 2 * chain.getFirstPointWeight() + SHORT_CHAIN_WEIGHT;
     }

@@ -20,10 +20,12 @@ import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.store.ObjectKeys;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.LongStream;
 import org.jspecify.annotations.NullMarked;
@@ -40,6 +42,7 @@ public final class Backlog {
 
     private final Tier tier;
     private final Map<Long, BatchLine> busy = new LinkedHashMap<>();
+    private final Set<Long> busyInPoint = new HashSet<>();
     /// When the feed was last seen without work.
     private long emptySeconds;
     /// When work was first seen after agents had caught up at `caughtUpSeconds`.
@@ -67,11 +70,17 @@ public final class Backlog {
         long grace = Math.max(Math.max(every, limit), VERIFY_GRACE_MIN.toSeconds());
         var point = view.read(PointFile.NAME, PointState.newBuilder());
         long pointAge = Math.abs(nowSeconds - (point.getCompleteSec() != 0 ? point.getCompleteSec() : terms.getPointSinceSec()));
+        long pointSeconds = pointAge > history.getKeepSec() && history.getFromSec() > point.getCompleteSec() ? 0 : point.getCompleteSec();
+        boolean isRecent = pointAge <= Math.max(2 * terms.getPointEverySec(), limit);
+        busyInPoint.clear();
+        if (pointSeconds != 0 && isRecent && !busy.isEmpty()) {
+            findBusyInPoint(view, point.build());
+        }
         return TierStanding.newBuilder().setLagSeconds(nowSeconds - Math.min(due, nowSeconds)).setLagLimitSeconds(limit)
                 .setFromTimer(Terms.isFromTimer(terms))
-                .setUnprotectedFiles(busy.values().stream().filter(line -> nowSeconds - line.getDueSec() > limit).count())
-                .setPointSec(pointAge > history.getKeepSec() && history.getFromSec() > point.getCompleteSec() ? 0 : point.getCompleteSec())
-                .setPointOverdue(terms.getPointEverySec() != 0 && pointAge > Math.max(2 * terms.getPointEverySec(), limit))
+                .setUnprotectedFiles(busy.values().stream()
+                        .filter(line -> nowSeconds - line.getDueSec() > limit && !isInRecentPoint(line.getChange())).count())
+                .setPointSec(pointSeconds).setPointOverdue(terms.getPointEverySec() != 0 && !isRecent)
                 .setPointUnderWay(point.getUnderWay())
                 .setVerifiedSec(verified).setVerifyOverdue(every != 0 && unverified > every + grace)
                 .setHistoryKeepSec(history.getKeepSec()).setHistoryFromSec(history.getFromSec()).setHistoryVersions(history.getVersions())
@@ -84,6 +93,27 @@ public final class Backlog {
     /// The files that changed during the last attempt to copy them, as of the last [#measure].
     public List<Row> busyFiles() {
         return busy.values().stream().map(BatchLine::getChange).toList();
+    }
+
+    /// Whether one of the [#busyFiles] is protected all the same.
+    public boolean isInRecentPoint(Row busyFile) {
+        return busyInPoint.contains(busyFile.getIno());
+    }
+
+    /// A complete point has each file that the policy selected then. That includes a file that was busy by then, and one with an
+    /// earlier copy. A later copy is better than the point's.
+    private void findBusyInPoint(TierView view, PointState point) throws IOException {
+        var selection = point.getCompleteCopying().isEmpty() ? point.getChain().getCopying() : point.getCompleteCopying();
+        boolean selectsTheSame = selection.equals(view.read(Batches.PLACE, SharedOut.newBuilder()).getCopying());
+        for (var line : busy.values()) {
+            long ino = line.getChange().getIno();
+            var file = view.file(ino);
+            boolean hasCopy = file != null && tier.copy(file) != null && tier.damage(file) == null;
+            if (point.getCompleteBusyInosList().contains(ino)
+                    || (selectsTheSame && (hasCopy || line.getDueSec() < point.getCompleteSec()))) {
+                busyInPoint.add(ino);
+            }
+        }
     }
 
     private long dueInFeed(TierView view, TierTerms terms, long nowSeconds) throws IOException {

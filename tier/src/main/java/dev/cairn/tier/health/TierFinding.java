@@ -27,7 +27,8 @@ public enum TierFinding {
         return switch (this) {
             case BEHIND -> "changes have been due for more than %s, and tier %s does not have them"
                     .formatted(Ages.text(Duration.ofSeconds(standing.getLagLimitSeconds())), tier);
-            case UNPROTECTED -> "some files change during every attempt to copy them to tier " + tier;
+            case UNPROTECTED -> "some files change during every attempt to copy them to tier " + tier
+                    + ", and no recent restore point has them";
             case VERIFY_OVERDUE -> "tier " + tier + " has not been verified for more than twice verify.every";
             case LOCKS_EXPIRING -> "the history of tier " + tier + " is not locked for all of history.keep";
             case POINT_OVERDUE -> "tier " + tier + " has completed no restore point for more than twice history.point-every";
@@ -38,7 +39,8 @@ public enum TierFinding {
         return switch (this) {
             case BEHIND -> "check that an agent runs and makes progress: 'cairn tier run --once " + tier + " DIR' copies, or says why it "
                     + "cannot. For a rare timer or a slow link, raise copy.warn-after";
-            case UNPROTECTED -> "'cairn tier status DIR' names them: let their programs pause or write a dump, or list them in copy.except";
+            case UNPROTECTED -> "'cairn tier status DIR' names them, and 'cairn tier run --once --point " + tier + " DIR' stores them in "
+                    + "a restore point. For regular points, history.keep has to be longer than history.point-every";
             case VERIFY_OVERDUE -> "run 'cairn tier verify " + tier + " DIR', which verifies or says why it cannot";
             case LOCKS_EXPIRING -> "'cairn tier run --once " + tier + " DIR' renews the locks, or says why it cannot";
             case POINT_OVERDUE -> "'cairn tier run --once --point " + tier + " DIR' makes one, or says why it cannot";

@@ -70,7 +70,7 @@ public final class HistorySweep {
         }
     }
 
-    /// Locks a new object of the catalogue and the contents that it names. A refusal holds up no copying: the next pass tries again.
+    /// Locks a new object of the catalogue and the contents that it names.
     public static void added(TierContext context, String key, List<CatalogueInode> lines) throws IOException {
         var policy = context.history().get();
         if (policy.keeps() && lines.stream().anyMatch(line -> line.getMode() == 0)) {
@@ -78,22 +78,39 @@ public final class HistorySweep {
         }
         if (policy.locks()) {
             var contents = lines.stream().map(TierCopy::of).filter(Objects::nonNull).flatMap(copy -> copy.keys().stream()).distinct();
-            try {
-                requireObjectLock(context.store());
-                context.store().retainAll(Stream.concat(contents, Stream.of(key)).toList(), policy.lockedUntil(context.clock().instant()),
-                        policy.isCompliance());
-            } catch (StoreException e) {
-                context.status().fails(AgentStatus.Task.LOCKING, "the history is not locked: " + e.getMessage());
-                context.state().create(UNLOCKED);
-                request(context);
-            }
+            lockNew(context, Stream.concat(contents, Stream.of(key)), policy.lockedUntil(context.clock().instant()));
         }
+    }
+
+    /// Returns false if the store refuses. That holds up no copying: the status shows it, and the next pass tries again.
+    public static boolean lockNew(TierContext context, Stream<String> keys, Instant until) throws IOException {
+        try {
+            requireObjectLock(context.store());
+            context.store().retainAll(keys.toList(), until, context.history().get().isCompliance());
+            return true;
+        } catch (StoreException e) {
+            context.status().fails(AgentStatus.Task.LOCKING, "the history is not locked: " + e.getMessage());
+            context.state().create(UNLOCKED);
+            request(context);
+            return false;
+        }
+    }
+
+    /// The date of the last seal, or 0 while something that a restore needs may lack the lock that the policy asks for.
+    public static long lockedUntilSeconds(TierState state, HistoryPolicy policy) throws IOException {
+        var last = last(state);
+        long lockKeepSeconds = last.getLockKeepSec() != 0 ? last.getLockKeepSec() : last.getKeepSec();
+        boolean isWeaker = lockKeepSeconds < policy.lockedKeep().toSeconds()
+                || (policy.isCompliance() && !last.getLock().equals(policy.lock().name()));
+        boolean hasGap = state.exists(UNLOCKED) || (!last.getPointsLocked() && new PointFile(state).read().getStartedSec() != 0);
+        return policy.locks() && (isWeaker || hasGap) ? 0 : last.getLockedUntilSec();
     }
 
     private static void requireObjectLock(ObjectStore store) throws StoreException {
         if (!store.hasObjectLock()) {
             throw new StoreException(StoreException.Kind.OTHER,
-                    store + " shows no Object Lock: enable it and allow s3:GetBucketObjectLockConfiguration, or unset history.lock", null);
+                    store + " shows no Object Lock, which history.lock needs: enable it, and allow s3:GetBucketObjectLockConfiguration",
+                    null);
         }
     }
 
@@ -218,7 +235,8 @@ public final class HistorySweep {
 
     private static boolean needsSeal(HistoryPass last, HistoryPolicy policy, Instant now) {
         return !policy.locks() ? last.getLockedUntilSec() != 0
-                : last.getLockedUntilSec() != policy.lockedUntil(now).getEpochSecond() || !last.getLock().equals(policy.lock().name());
+                : last.getLockedUntilSec() != policy.lockedUntil(now).getEpochSecond() || !last.getLock().equals(policy.lock().name())
+                        || last.getLockKeepSec() != policy.lockedKeep().toSeconds() || !last.getPointsLocked();
     }
 
     private static Iterable<List<String>> inGroups(MVMap<String, ?> map) {
@@ -347,7 +365,12 @@ public final class HistorySweep {
                     }
                 }
             }
-            pass.setLockedUntilSec(policy.lockedUntil(now).getEpochSecond());
+            // A point's date follows from its moment, so a renewal leaves its marker alone unless the policy has changed.
+            var markers = context.points().markers().stream()
+                    .filter(marker -> !marker.hasExpired(horizonMillis) && marker.stored().toEpochMilli() >= sinceMillis).toList();
+            context.points().objectsOf(markers).forEach((key, moment) ->
+                    dates.put(key, policy.lockedUntil(moment.isBefore(now) ? moment : now).getEpochSecond()));
+            pass.setLockedUntilSec(policy.lockedUntil(now).getEpochSecond()).setPointsLocked(true);
             retain(dates);
             if (needsSeal(last, policy, now) && trouble == null) {
                 rewriteCatalogue();

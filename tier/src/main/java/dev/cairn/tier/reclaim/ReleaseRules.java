@@ -29,8 +29,8 @@ final class ReleaseRules {
         return Math.max(policy.wanted(space.totalBytes(), space.freeBytes()), freeBytesMin - space.freeBytes());
     }
 
-    /// Whether releasing can wait for a restore point, whose snapshot has every online block.
-    static boolean canWait(Policy.Releasing policy, Volume.Space space, long freeBytesMin) {
+    /// Whether the volume is far enough from full to wait for the end of a snapshot, and to read released files back.
+    static boolean hasRoom(Policy.Releasing policy, Volume.Space space, long freeBytesMin) {
         return freeBytesMin == 0 && space.freeBytes() >= space.totalBytes() / 200 * Math.min(policy.keepFreePercent(), USUAL_FREE_PERCENT);
     }
 
@@ -49,10 +49,11 @@ final class ReleaseRules {
         return file.suppliers(file.version()).size() < copiesMin ? Step.WAIT : Step.RELEASE;
     }
 
-    /// Blocks that a snapshot has stay online: see [SnapshotHold].
-    static Ranges releasable(List<Volume.Extent> extents) {
+    /// @param alsoShared with the blocks that a snapshot has: see [SnapshotRotation]
+    static Ranges releasable(List<Volume.Extent> extents, boolean alsoShared) {
         var ranges = new Ranges();
-        extents.stream().filter(extent -> !extent.offline() && !extent.inSnapshot()).forEach(one -> ranges.add(one.from(), one.to()));
+        extents.stream().filter(extent -> !extent.offline() && (alsoShared || !extent.inSnapshot()))
+                .forEach(one -> ranges.add(one.from(), one.to()));
         return ranges;
     }
 

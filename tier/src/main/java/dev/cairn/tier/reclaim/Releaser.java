@@ -1,6 +1,8 @@
 package dev.cairn.tier.reclaim;
 
 import dev.cairn.block.Formats;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.XattrPosition;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.AgentStatus.Task;
@@ -86,7 +88,9 @@ public final class Releaser {
         final long usedBefore;
         final long beganMillis = context.clock().millis();
         final Lookups lookups = new Lookups(context.store());
-        boolean spareShared;
+        SnapshotList snapshots;
+        SnapshotRotation rotation;
+        boolean hasRoom;
         long freedBytes;
         boolean more;
         String refusal;
@@ -98,32 +102,39 @@ public final class Releaser {
         }
 
         void run(long freeBytesMin) throws IOException {
-            var snapshots = volume.snapshots();
+            snapshots = volume.snapshots();
+            hasRoom = ReleaseRules.hasRoom(policy, volume.space(), freeBytesMin);
             if (wantedBytes > 0 && snapshots.getSnapshotsList().stream().anyMatch(TemporarySnapshots::isTemporary)) {
-                if (ReleaseRules.canWait(policy, volume.space(), freeBytesMin)) {
+                if (hasRoom) {
                     return;
                 }
                 volume.deleteTemporarySnapshots(_ -> true);
                 snapshots = volume.snapshots();
             }
-            spareShared = SnapshotHold.keepsOnline(snapshots, wantedBytes);
+            rotation = SnapshotRotation.read(context.state(), snapshots, context.nowSeconds());
             try {
-                volume.listed(tier, hold.resumeAfter(snapshots, spareShared, nowNanos()), this::visit);
+                volume.listed(tier, hold.resumeAfter(snapshots, !rotation.releasesByAge(hasRoom), nowNanos()), this::visit);
             } finally {
                 // Blocks are free when their release is committed.
                 volume.commit();
+                rotation.write(context.state());
             }
             if (refusal != null) {
                 lastRefusal = refusal;
                 context.status().fails(Task.FREEING, refusal);
             } else if (!more) {
-                hold.trouble(wantedBytes - freedBytes)
+                hold.trouble(missingBytes(), rotation.deferredBytes())
                         .ifPresentOrElse(what -> context.status().fails(Task.FREEING, what), () -> context.status().works(Task.FREEING));
             }
         }
 
+        /// A nearly full volume cannot wait for snapshots to go, so it also releases younger files that no snapshot has.
+        private long missingBytes() {
+            return wantedBytes - freedBytes - (hasRoom ? rotation.deferredBytes() : 0);
+        }
+
         private boolean visit(XattrPosition row) throws IOException {
-            if (freedBytes >= wantedBytes && row.getMinor() > usedBefore) {
+            if (missingBytes() <= 0 && row.getMinor() > usedBefore) {
                 return false;
             }
             long beganNanos = nowNanos();
@@ -150,9 +161,15 @@ public final class Releaser {
         }
 
         private void release(TierFile file, XattrPosition row, long beganNanos) throws IOException {
-            var extents = volume.extents(file.ino(), 0, Volume.wholeBlocks(file.size()), spareShared);
-            var ranges = ReleaseRules.releasable(extents);
-            long heldBytes = ReleaseRules.heldBytes(extents);
+            boolean byAge = row.getMinor() <= usedBefore && rotation.releasesByAge(hasRoom);
+            boolean sharingMatters = snapshots.getSnapshotsCount() > 0 && (wantedBytes > 0 || !byAge);
+            var extents = volume.extents(file.ino(), 0, Volume.wholeBlocks(file.size()), sharingMatters);
+            long sharedBytes = ReleaseRules.heldBytes(extents);
+            boolean mayDefer = sharedBytes > 0 && (byAge || rotation.releasesForRoom(wantedBytes - freedBytes));
+            var holders = mayDefer ? HeldFiles.holders(volume, snapshots.getSnapshotsList(), file) : List.<SnapshotInfo>of();
+            boolean defers = mayDefer && (byAge || rotation.goSoon(holders));
+            var ranges = ReleaseRules.releasable(extents, defers);
+            long heldBytes = defers ? 0 : sharedBytes;
             if (heldBytes == 0 || !ranges.isEmpty()) {
                 requireSeparateStores(file);
                 if (!tier.isStandIn(file) && !confirm(file)) {
@@ -164,6 +181,10 @@ public final class Releaser {
                     }
                     freedBytes += range.bytes();
                     context.status().releasedBytes.addAndGet(range.bytes());
+                }
+                if (defers) {
+                    freedBytes -= sharedBytes;
+                    rotation.defer(holders, sharedBytes);
                 }
                 context.status().releasedFiles.incrementAndGet();
             }

@@ -1,13 +1,12 @@
 package dev.cairn.tier.reclaim;
 
 import dev.cairn.proto.SnapshotList;
-import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.XattrPosition;
 import dev.cairn.text.Bytes;
 import java.util.Optional;
 
-/// Decides what the [Releaser] does about blocks that a snapshot has. Releasing them frees nothing, and a reader would need as many
-/// again, so they stay online. Their files gather at the front of the release index: this class remembers how far they reach.
+/// Files that stay online because a snapshot has their blocks gather at the front of the release index. This class remembers how far
+/// they reach, so that the [Releaser] gets past them.
 /// Files that wait for a second tier, or that the store will not confirm, gather there too.
 final class SnapshotHold {
     /// Files can enter the index before the remembered place. Looking at its front again takes at most one part in so many of the time.
@@ -20,13 +19,6 @@ final class SnapshotHold {
     private boolean keptOnline;
     private long beganNanos;
     private long spentNanos;
-
-    /// Whether shared blocks stay online. A schedule takes every online block into its next snapshot, so nothing would ever leave.
-    /// With a schedule, `release.after` therefore releases them while there is room to read them back.
-    static boolean keepsOnline(SnapshotList snapshots, long wantedBytes) {
-        return snapshots.getSnapshotsCount() > 0
-                && (wantedBytes > 0 || snapshots.getSchedule().equals(SnapshotSchedule.getDefaultInstance()));
-    }
 
     /// The row of the index behind which a round begins.
     XattrPosition resumeAfter(SnapshotList snapshots, boolean keepsOnline, long nowNanos) {
@@ -57,13 +49,16 @@ final class SnapshotHold {
     }
 
     /// What to tell the operator after a round that has looked at all that it could release.
-    Optional<String> trouble(long missingBytes) {
+    ///
+    /// @param deferredBytes were released, and are still in snapshots
+    Optional<String> trouble(long missingBytes, long deferredBytes) {
         if (missingBytes > 0 && waitingFiles > 0) {
             return Optional.of(("cannot make room, because release.copies wants %d files in another tier first: start that tier's agent, "
                     + "and see that its policy selects them").formatted(waitingFiles));
         }
-        if (missingBytes <= 0 || heldBytes == 0) return Optional.empty();
-        return Optional.of(("cannot make room, because snapshots hold %s of the copied files: delete snapshots "
-                + "('cairn snapshot list DIR'), or enlarge the device").formatted(Bytes.human(heldBytes)));
+        if (missingBytes <= 0 || heldBytes + deferredBytes == 0) return Optional.empty();
+        return Optional.of(("cannot make room, because snapshots hold %s of the copied files: enlarge the device, or wait until "
+                + "they go ('cairn snapshot list DIR'). A snapshot that you delete can no longer be restored")
+                .formatted(Bytes.human(heldBytes + deferredBytes)));
     }
 }

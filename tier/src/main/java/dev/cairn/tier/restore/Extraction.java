@@ -1,5 +1,6 @@
 package dev.cairn.tier.restore;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 import static java.nio.file.StandardOpenOption.CREATE;
 import static java.nio.file.StandardOpenOption.CREATE_NEW;
@@ -50,11 +51,12 @@ public final class Extraction {
     private static final int PRIVATE_DIRECTORY = 0700;
     private static final int SET_ID_BITS = 06000;
     /// Marks the target on a disk that keeps no modes.
-    private static final String MARKER = ".cairn-extract";
+    static final String MARKER = ".cairn-extract";
+    static final String PARTIAL = ".cairn-partial-";
     private static final int STICKY = 01000;
     private static final Set<String> MODES_BY_MOUNT = Set.of("vfat", "exfat", "fuseblk", "ntfs", "ntfs3", "cifs", "smb3");
     /// With these the user or the disk cannot have an attribute at all.
-    private static final Set<Integer> NOT_POSSIBLE = Set.of(Libc.EPERM, Libc.EACCES, Libc.EINVAL, Libc.ENOSYS, Libc.EOPNOTSUPP);
+    static final Set<Integer> NOT_POSSIBLE = Set.of(Libc.EPERM, Libc.EACCES, Libc.EINVAL, Libc.ENOSYS, Libc.EOPNOTSUPP);
 
     public enum Finding {
         /// The file was not extracted, or not all of it.
@@ -327,6 +329,9 @@ public final class Extraction {
             throw new IOException("it is a link to " + first + ", which was not extracted");
         }
         if (isThere(path, inode)) {
+            if (Files.isRegularFile(inTarget(path), NOFOLLOW_LINKS) && !Files.isSameFile(inTarget(path), inTarget(first))) {
+                requireContents(inTarget(path), TierCopy.of(inode));
+            }
             alreadyThere.incrementAndGet();
         } else {
             name(inTarget(path), () -> Files.createLink(inTarget(path), inTarget(first)));
@@ -339,16 +344,26 @@ public final class Extraction {
         if (!exists(inTarget(path))) {
             return false;
         }
-        var found = Files.readAttributes(inTarget(path), BasicFileAttributes.class, NOFOLLOW_LINKS);
+        if (!looksLike(inTarget(path), inode, target)) {
+            throw new IOException("another file is at " + inTarget(path) + ": move it away");
+        }
+        return true;
+    }
+
+    /// Compares what is known without reading the file, which is no directory.
+    static boolean looksLike(Path file, CatalogueInode inode, Path target) throws IOException {
+        var found = Files.readAttributes(file, BasicFileAttributes.class, NOFOLLOW_LINKS);
         var copy = TierCopy.of(inode);
         long seconds = found.lastModifiedTime().toInstant().getEpochSecond();
         // FAT has only even seconds.
         boolean rounded = seconds == (inode.getMtimeSec() & ~1) && Files.exists(target.resolve(MARKER));
-        if (found.isDirectory() || (found.isRegularFile() && found.size() != (copy == null ? 0 : copy.size()))
-                || (seconds != inode.getMtimeSec() && !rounded)) {
-            throw new IOException("another file is at " + inTarget(path) + ": move it away");
-        }
-        return true;
+        return (seconds == inode.getMtimeSec() || rounded) && switch (inode.getMode() & Inode.S_IFMT) {
+            case Inode.S_IFREG -> found.isRegularFile() && found.size() == (copy == null ? 0 : copy.size())
+                    && !CatalogueTree.lacksContents(inode);
+            case Inode.S_IFLNK -> found.isSymbolicLink() && Files.readSymbolicLink(file).toString()
+                    .equals(new String(Catalogue.bytes(inode.getTarget()), UTF_8));
+            default -> found.isOther();
+        };
     }
 
     /// The earlier run may have been for another time, and two versions can have one size and one modification time.
@@ -376,7 +391,7 @@ public final class Extraction {
             alreadyThere.incrementAndGet();
             return;
         }
-        var partial = inTarget(path).resolveSibling(".cairn-partial-" + inode.getIno());
+        var partial = inTarget(path).resolveSibling(PARTIAL + inode.getIno());
         Files.deleteIfExists(partial);
         try {
             int type = inode.getMode() & Inode.S_IFMT;

@@ -42,6 +42,7 @@ public final class Selection {
     public List<Path> walk(Visitor visitor) throws IOException {
         var found = new HashSet<>(Set.of(ROOT));
         Map<Long, Boolean> entered = tree.scratchMap("entered");
+        entered.clear();
         entered.put(CatalogueTree.ROOT, true);
         walk(CatalogueTree.ROOT, ROOT, visitor, entered, found);
         return wanted.stream().filter(path -> !found.contains(path)).toList();

@@ -245,6 +245,12 @@ public final class CatalogueTree implements AutoCloseable {
         void found(String name, CatalogueInode inode) throws IOException;
     }
 
+    /// Null if the directory has no such name.
+    public CatalogueInode lookUp(long dir, String name) {
+        var ino = names.get(key(dir, name));
+        return ino == null ? null : inode(ino);
+    }
+
     public void unlink(long dir, String name) {
         names.remove(key(dir, name));
     }

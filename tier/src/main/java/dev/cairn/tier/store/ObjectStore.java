@@ -61,7 +61,7 @@ public interface ObjectStore extends AutoCloseable {
             try {
                 if (retain(key, until, compliance).isBefore(until))
                     refusal = new StoreException(StoreException.Kind.OTHER, this + "/" + key + " or the keyring cannot be locked until " + until
-                            + ": if it has a shorter lock in compliance mode, set history.lock = compliance; if the server takes no such date, lower history.keep", null);
+                            + ": if it has a shorter lock in compliance mode, set history.lock = compliance; if the server takes no such date, add a tier on another server, because a lower history.keep would delete the older versions", null);
             } catch (StoreException e) {
                 if (e.kind() == StoreException.Kind.UNREACHABLE) throw e;
                 if (e.kind() != StoreException.Kind.GONE) refusal = e;

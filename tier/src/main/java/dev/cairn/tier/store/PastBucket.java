@@ -38,10 +38,10 @@ final class PastBucket implements StreamingStore {
         this.store = store;
         this.atMillis = atMillis;
         this.keyId = keyId;
+        long nowMillis = System.currentTimeMillis();
         for (var first : firstVersions(Seal.PREFIX)) {
             long stored = first.stored().toEpochMilli();
-            // The first seal also guards the history from before it.
-            Seal.of(first.key()).filter(seal -> stored <= atMillis || !seals.containsKey(seal.volume())).ifPresent(seal -> {
+            Seal.of(first.key()).filter(seal -> seal.supersedes(seals.get(seal.volume()), stored, atMillis, nowMillis)).ifPresent(seal -> {
                 seals.put(seal.volume(), seal);
                 catalogueMillis.put(seal.volume(), Math.max(atMillis, stored));
             });
@@ -71,6 +71,11 @@ final class PastBucket implements StreamingStore {
 
     Map<String, Seal> seals() {
         return seals;
+    }
+
+    /// The time at which the catalogue of a sealed volume shows.
+    long catalogueMillis(String volume) {
+        return catalogueMillis.get(volume);
     }
 
     private Optional<Version> choose(List<Version> versions) {

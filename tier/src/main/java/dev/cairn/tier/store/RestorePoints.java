@@ -6,6 +6,7 @@ import dev.cairn.filesystem.CopyNote;
 import dev.cairn.proto.CatalogueHead;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.text.Reason;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -15,9 +16,12 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
 import java.util.UUID;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
 
 /// The restore points of one volume in a store. Their objects have the format of the [Catalogue].
 ///
@@ -37,6 +41,15 @@ public final class RestorePoints {
         /// Contents that ended at the horizon itself are deleted too.
         public boolean hasExpired(long horizonMillis) {
             return moment.toEpochMilli() <= horizonMillis;
+        }
+    }
+
+    /// A point has expired, or one of its objects is missing or damaged. Other points may be sound.
+    public static final class Unusable extends IOException {
+        private static final long serialVersionUID = 1;
+
+        Unusable(String message, @Nullable Throwable cause) {
+            super(message, cause);
         }
     }
 
@@ -71,9 +84,14 @@ public final class RestorePoints {
     /// Returns the marker's key.
     ///
     /// @param flaw why the point is not the whole volume at one moment; empty if it is
-    public String addMarker(String lastPart, SnapshotInfo snapshot, String flaw) throws IOException {
+    /// @param uncopied the inodes whose contents the policy selects, and that the point lacks
+    public String addMarker(String lastPart, SnapshotInfo snapshot, String flaw, List<Long> uncopied) throws IOException {
         var key = prefix + "at/" + snapshot.getCreatedSeconds() + "-" + snapshot.getNr() + "-" + group(PART, lastPart, 1);
-        catalogue.put(key, head(key, lastPart).setFlaw(flaw), List.of());
+        var head = head(key, lastPart).setFlaw(flaw);
+        if (snapshot.getCaveat().isEmpty()) {
+            head.setUncopied(CatalogueHead.Uncopied.newBuilder().addAllInos(uncopied));
+        }
+        catalogue.put(key, head, List.of());
         return key;
     }
 
@@ -95,9 +113,37 @@ public final class RestorePoints {
         return found;
     }
 
-    /// Empty for a complete point.
-    public String flaw(Marker marker) throws IOException {
-        return read(marker.key).head().getFlaw();
+    public CatalogueHead readHead(Marker marker) throws IOException {
+        return read(marker.key).head();
+    }
+
+    /// Whether a line of a point's chain has an outdated copy, even if a later line overrides it.
+    ///
+    /// @param clean the keys whose chains have none. Points share most parts, so the caller keeps this set between its questions
+    public boolean mentionsOlderCopy(Marker marker, Set<String> clean) throws IOException {
+        var seen = new HashSet<String>();
+        for (var key = marker.key; !key.isEmpty() && !clean.contains(key) && seen.add(key); ) {
+            var parsed = read(key);
+            if (parsed.inodes().stream().anyMatch(line -> !line.getOlderCopy().isEmpty())) {
+                return true;
+            }
+            key = parsed.head().getParent();
+        }
+        clean.addAll(seen);
+        return false;
+    }
+
+    /// The keys of these markers and their parts, each with the moment of the newest point that needs it.
+    ///
+    /// @param markers the oldest first
+    public Map<String, Instant> objectsOf(List<Marker> markers) throws StoreException {
+        var moments = new TreeMap<String, Instant>();
+        var parts = markers.isEmpty() ? new HashMap<String, String>() : partsById();
+        for (var marker : markers.reversed()) {
+            moments.put(marker.key, marker.moment);
+            removeChain(parts, group(MARKER, marker.key, 3)).forEach(key -> moments.put(key, marker.moment));
+        }
+        return moments;
     }
 
     private Map<String, String> partsById() throws StoreException {
@@ -141,6 +187,17 @@ public final class RestorePoints {
     }
 
     private Catalogue.Parsed read(String key) throws IOException {
+        try {
+            return parse(key);
+        } catch (IOException e) {
+            if (e instanceof StoreException trouble && (trouble.mayWorkLater() || trouble.kind() == StoreException.Kind.COLD)) {
+                throw e;
+            }
+            throw new Unusable(Reason.of(e), e);
+        }
+    }
+
+    private Catalogue.Parsed parse(String key) throws IOException {
         long size = key.startsWith(prefix) && (isPart(key) || MARKER.matcher(key).matches()) ? store.size(key) : -1;
         if (size < 0) {
             throw new IOException(store + "/" + key + " is missing, and a restore point needs it");
@@ -162,7 +219,7 @@ public final class RestorePoints {
         var seen = new HashSet<String>();
         for (var key = last; !key.isEmpty(); ) {
             if (!seen.add(key)) {
-                throw new IOException(store + "/" + key + " is its own ancestor: somebody has changed it");
+                throw new Unusable(store + "/" + key + " is its own ancestor: somebody has changed it", null);
             }
             var parsed = read(key);
             each.accept(parsed.inodes());
@@ -171,7 +228,7 @@ public final class RestorePoints {
     }
 
     /// Asks for all objects that a lifecycle rule has made cold, and throws while some cannot be read yet.
-    void thaw() throws StoreException {
+    public void thaw() throws StoreException {
         var keys = new ArrayList<String>();
         store.list(prefix, object -> keys.add(object.key()));
         catalogue.thaw(keys);
@@ -182,7 +239,7 @@ public final class RestorePoints {
     /// @param versions the volume's catalogue, from [CatalogueTree#ofVersions]
     public CatalogueTree tree(Marker marker, CatalogueTree versions, Path scratch) throws IOException {
         if (marker.hasExpired(versions.horizonMillis())) {
-            throw new IOException("the restore point of " + marker.moment + " has expired: choose a later one");
+            throw new Unusable("the restore point of " + marker.moment + " has expired", null);
         }
         var tree = new CatalogueTree(scratch);
         try {

@@ -62,30 +62,35 @@ public final class RestoreSource implements AutoCloseable {
         return past != null && !past.seals().isEmpty();
     }
 
-    public CatalogueTree tree(String volume, Path scratch, BiConsumer<Integer, Integer> progress, Catalogue.Unreadable unreadable)
+    /// Every line of the catalogue, in which restore points find their contents.
+    public CatalogueTree versions(String volume, Path scratch, BiConsumer<Integer, Integer> progress, Catalogue.Unreadable unreadable)
             throws IOException {
-        return tree(volume, null, scratch, progress, unreadable);
+        checkSeal(volume, unreadable);
+        var versions = CatalogueTree.ofVersions(scratch).byWrittenTimes(byWrittenTimes);
+        try {
+            new Catalogue(store, volume).readAll(versions, true, !byWrittenTimes, progress, unreadable);
+            return versions;
+        } catch (IOException | RuntimeException e) {
+            versions.close();
+            throw e;
+        }
     }
 
-    /// @param point null for the state of the catalogue
-    public CatalogueTree tree(String volume, RestorePoints.Marker point, Path scratch, BiConsumer<Integer, Integer> progress,
-            Catalogue.Unreadable unreadable) throws IOException {
+    private void checkSeal(String volume, Catalogue.Unreadable unreadable) throws IOException {
         var seal = past == null ? null : past.seals().get(volume);
         if (seal != null && PastBucket.hasEnded(seal)) {
             unreadable.found(volume, new IOException("the locks of that state ended at " + Instant.ofEpochSecond(seal.untilSeconds())
                     + ", so a part of its catalogue may have been deleted"));
         }
-        if (point != null) {
-            try (var versions = CatalogueTree.ofVersions(scratch).byWrittenTimes(byWrittenTimes)) {
-                new Catalogue(store, volume).readAll(versions, true, !byWrittenTimes, progress, unreadable);
-                return new RestorePoints(store, volume).tree(point, versions, scratch);
-            } catch (StoreException e) {
-                if (e.kind() == StoreException.Kind.COLD) {
-                    new RestorePoints(store, volume).thaw();
-                }
-                throw e;
-            }
+        if (seal != null && past.catalogueMillis(volume) > atMillis) {
+            warnings.accept("the locks that guard this state were set at " + Instant.ofEpochMilli(past.catalogueMillis(volume))
+                    + ", so an intruder who came before that could have changed it");
         }
+    }
+
+    public CatalogueTree tree(String volume, Path scratch, BiConsumer<Integer, Integer> progress, Catalogue.Unreadable unreadable)
+            throws IOException {
+        checkSeal(volume, unreadable);
         var tree = CatalogueTree.at(scratch, atMillis).byWrittenTimes(byWrittenTimes)
                 .load(new Catalogue(store, volume), progress, unreadable);
         if (tree.lateObjects() > 0) {
@@ -104,7 +109,8 @@ public final class RestoreSource implements AutoCloseable {
         past.list(Keyring.PREFIX, object -> Keyring.Name.of(object.key()).ifPresent(name -> known.add(name.toString())));
         present.list(Keyring.PREFIX, object -> {
             if (Keyring.Name.of(object.key()).filter(name -> name.toString().compareTo(known.last()) > 0).isPresent()) {
-                warnings.accept(present + "/" + object.key() + " is a later keyring: delete it, unless you have changed the key yourself");
+                warnings.accept(present + "/" + object.key() + " is a later keyring: unless you have changed the key yourself, "
+                        + "move it out of the bucket, and keep it for what was stored with it");
             }
         });
         requireThawed(past.putBack(Keyring.PREFIX, past::isOwnKeyring, () -> {}));

@@ -97,7 +97,8 @@ class CephTest {
         try (var source = new RestoreSource(bucket, times.getFirst(), false, _ -> {})) {
             var markers = new RestorePoints(source.store(), "1").markers();
             assertThat(markers).hasSize(1);
-            try (var tree = source.tree("1", markers.getFirst(), dir, (_, _) -> {}, Catalogue.Unreadable.FAIL)) {
+            try (var versions = source.versions("1", dir, (_, _) -> {}, Catalogue.Unreadable.FAIL);
+                    var tree = new RestorePoints(source.store(), "1").tree(markers.getFirst(), versions, dir)) {
                 var copy = TierCopy.of(tree.inode(volume.find("busy")));
                 assertThat(copy.version()).isEqualTo(version);
                 assertThat(StoredCopy.readBack(source.store(), copy)).as("its damage").isNull();

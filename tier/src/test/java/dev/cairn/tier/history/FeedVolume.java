@@ -29,6 +29,7 @@ import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
+import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.WalkInodesReply;
 import dev.cairn.proto.WriteNotes;
 import dev.cairn.proto.XattrPosition;
@@ -39,6 +40,7 @@ import dev.cairn.tier.Volume;
 import dev.cairn.tier.health.CommittedTier;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.TemporarySnapshots;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import java.io.IOException;
@@ -46,10 +48,12 @@ import java.lang.foreign.MemorySegment;
 import java.time.Instant;
 import java.time.InstantSource;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.TreeMap;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -70,10 +74,11 @@ final class FeedVolume extends ModelVolume {
     /// Runs when an agent has made a snapshot.
     Consumer<SnapshotInfo> snapshotMade = _ -> {};
     long freePercent = 100;
+    SnapshotSchedule schedule = SnapshotSchedule.getDefaultInstance();
 
     private final MemoryVolume memory;
     private final Items items;
-    private final Map<SnapshotInfo, FeedVolume> temporary = new HashMap<>();
+    private final Map<SnapshotInfo, FeedVolume> frozen = new TreeMap<>(Comparator.comparing(SnapshotInfo::getNr));
     private final Map<Long, Long> releasedVersions = new HashMap<>();
     private long committedSeq;
     private boolean dirty = true;
@@ -170,6 +175,15 @@ final class FeedVolume extends ModelVolume {
         change(tx -> RemovedNames.forget(tx, through));
     }
 
+    void deleteSnapshot(String name) {
+        frozen.keySet().removeIf(snapshot -> snapshot.getName().equals(name));
+    }
+
+    boolean snapshotHasBlockOf(TierFile file) {
+        return frozen.values().stream().map(snapshot -> snapshot.file(file.ino()))
+                .anyMatch(then -> then != null && then.version() == file.version() && !then.hasOffline());
+    }
+
     // ---- what agents do
 
     @Override
@@ -179,7 +193,7 @@ final class FeedVolume extends ModelVolume {
 
     @Override
     public SnapshotInfo createSnapshot(String name) throws IOException {
-        if (!temporary.isEmpty()) {
+        if (frozen.keySet().stream().anyMatch(other -> other.getName().equals(name))) {
             throw new IOException("snapshot " + name + " exists already");
         }
         // A real snapshot may have changes behind its seq too.
@@ -189,29 +203,29 @@ final class FeedVolume extends ModelVolume {
                 .setCreatedSeconds(nowSeconds()).build();
         var snapshot = new FeedVolume(new Turns(), InstantSource.fixed(Instant.ofEpochSecond(nowSeconds())), memory.copyOfItems());
         snapshot.releasedVersions.putAll(releasedVersions);
-        temporary.put(info, snapshot);
+        frozen.put(info, snapshot);
         snapshotMade.accept(info);
         return info;
     }
 
     @Override
     public void deleteTemporarySnapshots(Predicate<SnapshotInfo> test) {
-        temporary.keySet().removeIf(test);
+        frozen.keySet().removeIf(test.and(TemporarySnapshots::isTemporary));
     }
 
     @Override
     public boolean isInSnapshot(String attribute) {
-        return temporary.values().stream().anyMatch(snapshot -> assertDoesNotThrow(() -> snapshot.having(attribute, _ -> false)));
+        return frozen.values().stream().anyMatch(snapshot -> assertDoesNotThrow(() -> snapshot.having(attribute, _ -> false)));
     }
 
     @Override
     public SnapshotList snapshots() {
-        return SnapshotList.newBuilder().addAllSnapshots(temporary.keySet()).build();
+        return SnapshotList.newBuilder().addAllSnapshots(frozen.keySet()).setSchedule(schedule).build();
     }
 
     @Override
     public Volume snapshot(SnapshotInfo snapshot) {
-        return temporary.get(snapshot);
+        return frozen.get(snapshot);
     }
 
     @Override
@@ -270,7 +284,8 @@ final class FeedVolume extends ModelVolume {
 
     @Override
     public List<Extent> extents(long ino, long from, long to, boolean askSnapshots) {
-        return Stream.ofNullable(file(ino)).map(file -> new Extent(from, to, file.hasOffline(), file.version(), false)).toList();
+        return Stream.ofNullable(file(ino)).map(file -> new Extent(from, to, file.hasOffline(), file.version(),
+                askSnapshots && !file.hasOffline() && snapshotHasBlockOf(file))).toList();
     }
 
     @Override

@@ -47,6 +47,8 @@ final class ModelStore implements ObjectStore {
     final PastStates states = new PastStates();
     /// Every request about a key that begins with this is refused.
     String refused = "nothing";
+    /// The same for locks alone.
+    String unlockable = "nothing";
     /// Runs after each object of the catalogue.
     Runnable catalogued = () -> {};
     long changes;
@@ -177,6 +179,9 @@ final class ModelStore implements ObjectStore {
     public Instant retain(String key, Instant until, boolean compliance) throws StoreException {
         if (size(key) < 0) {
             throw new StoreException(Kind.GONE, key + " is missing", null);
+        }
+        if (key.startsWith(unlockable)) {
+            throw new StoreException(Kind.DENIED, key + " may not be locked", null);
         }
         lockedUntil.merge(key, until, (a, b) -> a.isAfter(b) ? a : b);
         return until;

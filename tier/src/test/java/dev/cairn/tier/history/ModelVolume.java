@@ -392,7 +392,7 @@ class ModelVolume implements Volume {
     @Override
     public SnapshotList snapshots() {
         var list = SnapshotList.newBuilder().setChanges(snapshots.keySet().hashCode());
-        snapshots.forEach((nr, then) -> list.addSnapshotsBuilder().setNr(nr).setName("s" + nr)
+        snapshots.forEach((nr, then) -> list.addSnapshotsBuilder().setNr(nr).setName("s" + nr).setCreatedSeconds(nowSeconds())
                 .setOfflineBlocks(then.live().stream().mapToLong(file -> file.seen().offlineBlocks()).sum()));
         return list.build();
     }

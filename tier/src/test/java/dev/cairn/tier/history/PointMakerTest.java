@@ -5,7 +5,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import dev.cairn.proto.CatalogueInode;
+import dev.cairn.proto.PointProgress;
 import dev.cairn.proto.PointState;
+import dev.cairn.text.Json;
 import dev.cairn.tier.PointFile;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
@@ -19,7 +21,9 @@ import dev.cairn.tier.health.Backlog;
 import dev.cairn.tier.health.MountedTier;
 import dev.cairn.tier.health.TierFinding;
 import dev.cairn.tier.reclaim.BucketSweep;
+import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.ObjectKeys;
+import dev.cairn.tier.store.RestorePoints;
 import dev.cairn.transaction.TemporarySnapshots;
 import java.io.IOException;
 import java.time.Duration;
@@ -38,6 +42,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /// Single cases of restore points, which a [Year] meets too rarely or does not count.
 class PointMakerTest {
     private static final Tier TIER = new Tier("cold", 255);
+    private static final String LOCKED = "history { keep = 20 days, lock = compliance }";
 
     private Instant now = Instant.ofEpochSecond(1_800_000_000);
     private final FeedVolume volume = new FeedVolume(new Turns(), () -> now);
@@ -263,5 +268,156 @@ class PointMakerTest {
         run(Job.POINT);
         requirePoints(1);
         assertThat(linesOfParts()).hasSize(2).last().matches(lines -> lines < 300);
+    }
+
+    @Test
+    void a_failed_day_is_passed_over_unless_it_has_all_that_is_wanted() throws IOException {
+        passDays(2);
+        var monday = context.points().markers().getLast();
+        store.refused = ObjectKeys.PACKS;
+        passDays(1);
+        store.refused = "nothing";
+        var tuesday = context.points().markers().getLast();
+        assertThat(tuesday).isNotEqualTo(monday);
+        assertThat(moments.given("/")).contains(monday);
+        assertThat(moments.given("/busy")).contains(monday);
+        assertThat(moments.given("/d")).contains(tuesday);
+        store.objects.remove(state().getChain().getLastPart());
+        assertThat(moments.given("/d")).contains(monday);
+    }
+
+    @Test
+    void a_file_that_the_policy_drops_does_not_come_back_with_old_contents() throws IOException {
+        passDays(2);
+        settings = "copy.except = [\"/busy\"]";
+        passDays(1);
+        assertThat(moments.given("/")).isEmpty();
+        assertThat(moments.given("/d")).contains(context.points().markers().getLast());
+        assertThat(state().getTrouble()).isEmpty();
+    }
+
+    /// Adds a point as version 0.6 made it when the file `busy` had not been copied.
+    private RestorePoints.Marker addOldPoint(String flaw) throws IOException {
+        now = now.plusSeconds(60);
+        var snapshot = volume.createSnapshot("old");
+        var line = volume.snapshot(snapshot).describe(volume.find("busy"), snapshot.getSeq(), TIER);
+        volume.deleteSnapshot("old");
+        var part = context.points().addPart(state().getChain().getLastPart(), List.of(line));
+        // With a caveat the marker has only the fields of that version.
+        context.points().addMarker(part, snapshot.toBuilder().setCaveat("unknown").build(), flaw, List.of());
+        var state = state().toBuilder();
+        state.getChainBuilder().setLastPart(part).setFromSeq(volume.commit() + 1)
+                .setCopying(Policy.parse("bucket.url = \"s3://model\"\n" + settings).copy().fingerprint());
+        new PointFile(context.state()).write(state.build());
+        return context.points().markers().getLast();
+    }
+
+    @Test
+    void a_point_of_an_earlier_version_with_an_outdated_copy_is_not_complete() throws IOException {
+        passDays(2);
+        var sound = moments.complete().getLast();
+        settings = "copy.except = [\"/busy\"]";
+        var old = addOldPoint("");
+        assertThat(moments.complete()).endsWith(sound);
+        assertThat(moments.given("/")).contains(sound);
+        assertThat(moments.given("/d")).contains(old);
+        addOldPoint("the contents of busy could not be copied");
+        assertThat(moments.given("/d")).as("that flaw may hide a caveat of the snapshot").contains(old);
+        run(Job.POINT);
+        assertThat(linesOfParts()).as("a new chain begins at once").hasSize(1);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void a_busy_file_is_protected_while_a_recent_point_has_it(boolean pointComesFirst) throws IOException {
+        volume.write("busy");
+        volume.whileRead = _ -> volume.write("busy");
+        run(Job.DAMAGE);
+        if (!pointComesFirst) {
+            copyForHours(4);
+            assertThat(findings()).containsExactly(TierFinding.UNPROTECTED);
+        }
+        context.state().create(PointFile.REQUESTED);
+        run(Job.POINT);
+        copyForHours(4);
+        assertThat(findings()).isEmpty();
+        copyForHours(48);
+        assertThat(findings()).containsExactly(TierFinding.UNPROTECTED, TierFinding.POINT_OVERDUE);
+    }
+
+    @Test
+    void a_point_protects_no_file_that_came_after_it() throws IOException {
+        passDays(1);
+        volume.write("new");
+        volume.whileRead = _ -> volume.write("new");
+        copyForHours(4);
+        assertThat(findings()).containsExactly(TierFinding.UNPROTECTED);
+    }
+
+    private void copyForHours(int hours) {
+        for (int half = 0; half < 2; half++) {
+            now = now.plus(Duration.ofHours(hours).dividedBy(2));
+            run(Job.COPY, Job.COPY, Job.COPY, Job.COPY);
+        }
+    }
+
+    @Test
+    void a_slow_point_shows_its_progress() throws IOException {
+        var file = new PointFile(context.state());
+        var seen = new ArrayList<PointProgress>();
+        volume.whileRead = _ -> {
+            now = now.plusSeconds(10);
+            seen.add(assertDoesNotThrow(file::readProgress).orElseThrow());
+        };
+        context.state().create(PointFile.REQUESTED);
+        run(Job.POINT);
+        assertThat(seen).extracting(PointProgress::getUploadedBytes).isSorted().startsWith(0L, 2L).endsWith(38L);
+        assertThat(seen.getLast()).extracting(PointProgress::getFiles, PointProgress::getLackingBytes).containsExactly(22L, 40L);
+        assertThat(file.readProgress()).isEmpty();
+    }
+
+    private long lockedUntilSeconds() throws IOException {
+        return HistorySweep.lockedUntilSeconds(context.state(), Policy.parse("bucket.url = \"s3://model\"\n" + settings).history());
+    }
+
+    /// The status must not promise the locks before a pass. After it, an intruder deletes all that can be deleted.
+    private void requireNextPassLocksAllPoints() throws IOException {
+        var all = moments.complete();
+        assertThat(all).hasSize(2);
+        assertThat(lockedUntilSeconds()).isZero();
+        run(Job.HISTORY);
+        assertThat(lockedUntilSeconds()).isGreaterThan(now.plus(Duration.ofDays(20)).getEpochSecond());
+        now = all.getFirst().moment().plus(Duration.ofDays(20));
+        store.objects.keySet().removeIf(key -> !store.isLocked(key));
+        moments.requireRestorable(all);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"history.keep = 20 days", "history.lock = compliance", "history { keep = 20 days, lock = governance }"})
+    void a_stricter_policy_locks_the_earlier_points(String before) throws IOException {
+        settings = before;
+        passDays(2);
+        settings = LOCKED;
+        requireNextPassLocksAllPoints();
+    }
+
+    @Test
+    void points_that_an_earlier_version_has_left_unlocked_are_locked() throws IOException {
+        settings = LOCKED;
+        passDays(2);
+        store.lockedUntil.keySet().removeIf(key -> key.startsWith("points/"));
+        context.state().replace(TierDirectory.HISTORY, Json.sparse(HistorySweep.last(context.state()).toBuilder().clearPointsLocked()));
+        requireNextPassLocksAllPoints();
+    }
+
+    @Test
+    void a_point_whose_lock_was_refused_is_locked_later() throws IOException {
+        settings = LOCKED;
+        passDays(1);
+        store.unlockable = "points/";
+        context.state().create(PointFile.REQUESTED);
+        run(Job.POINT);
+        store.unlockable = "nothing";
+        requireNextPassLocksAllPoints();
     }
 }

@@ -165,7 +165,13 @@ final class Year {
                 .formatted(steps, volume.changes, markerSeconds.size(), requests, findings);
     }
 
-    private void changeFault() {
+    private void changeFault() throws IOException {
+        if (fault == Fault.UPLOADS_REFUSED) {
+            // The newest points lack contents now. Whatever a restore takes has to be the tree of its moment.
+            store.refused = "nothing";
+            moments.given("/");
+            moments.given("/home");
+        }
         fault = fault == Fault.NONE ? Fault.values()[1 + random.nextInt(Fault.values().length - 1)] : Fault.NONE;
         store.away = fault == Fault.STORE_AWAY;
         store.refused = fault == Fault.UPLOADS_REFUSED ? "packs/" : "nothing";

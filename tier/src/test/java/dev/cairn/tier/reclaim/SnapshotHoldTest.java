@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
-import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.XattrPosition;
 import org.junit.jupiter.api.Test;
 
@@ -16,24 +15,15 @@ class SnapshotHoldTest {
     private final SnapshotHold hold = new SnapshotHold();
 
     @Test
-    void shared_blocks_leave_only_by_age_under_a_schedule_and_while_there_is_room() {
-        var scheduled = ONE.toBuilder().setSchedule(SnapshotSchedule.newBuilder().setDaily(7)).build();
-        assertThat(SnapshotHold.keepsOnline(ONE, 1)).isTrue();
-        assertThat(SnapshotHold.keepsOnline(ONE, 0)).isTrue();
-        assertThat(SnapshotHold.keepsOnline(scheduled, 1)).isTrue();
-        assertThat(SnapshotHold.keepsOnline(scheduled, 0)).isFalse();
-    }
-
-    @Test
     void rounds_get_past_the_held_files_and_look_at_them_again_after_a_rest_or_a_deletion() {
         assertThat(hold.resumeAfter(ONE, true, -50)).isEqualTo(FRONT);
         hold.passed(ROW, 4096, 5);
         assertThat(hold.resumeAfter(ONE, true, -1)).isEqualTo(ROW);
-        assertThat(hold.trouble(1).orElseThrow()).contains("snapshots hold");
-        assertThat(hold.trouble(0)).isEmpty();
+        assertThat(hold.trouble(1, 0).orElseThrow()).contains("snapshots hold");
+        assertThat(hold.trouble(0, 0)).isEmpty();
         assertThat(hold.resumeAfter(ONE, true, 0)).isEqualTo(FRONT);
         hold.passed(ROW, 4096, 5);
         assertThat(hold.resumeAfter(ONE.toBuilder().setChanges(3).build(), true, 1)).isEqualTo(FRONT);
-        assertThat(hold.trouble(1)).isEmpty();
+        assertThat(hold.trouble(1, 0)).isEmpty();
     }
 }

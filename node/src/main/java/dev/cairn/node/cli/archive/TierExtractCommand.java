@@ -5,9 +5,13 @@ import dev.cairn.node.cli.Cairn;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.restore.Extraction;
 import dev.cairn.tier.restore.Extraction.Finding;
+import dev.cairn.tier.restore.PointChooser;
 import dev.cairn.tier.restore.Selection;
+import dev.cairn.tier.restore.TargetState;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.RestorePoints;
+import dev.cairn.tier.store.RestoreSource;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -53,32 +57,70 @@ final class TierExtractCommand extends Cairn.Subcommand implements Extraction.Li
             throw usage("say either --to TARGET or --list");
         }
         long atMillis = parsed(source::atMillis);
+        boolean wantsPoint = parsed(points::isWanted);
         try (var from = source.open(parsed(() -> options.bucket(url, "", environment())), atMillis, progress()::warn)) {
-            var store = from.store();
-            var volume = source.chooseVolume(store, "");
-            if (points.list) {
-                PointOptions.listing(from, volume).forEach(line -> print("%s", line));
-                return;
-            }
-            var point = points.choose(from, volume, atMillis);
-            if (!list) {
-                Extraction.prepare(environment().absolute(target));
-            }
-            try (var tree = from.tree(volume, point, environment().absolute(source.scratch),
-                    (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)),
-                    (_, why) -> fail(why.getMessage() + "; files may be missing or outdated"))) {
-                progress().now("");
-                if (list) {
-                    list(tree);
+            var volume = source.chooseVolume(from.store(), "");
+            var scratch = environment().absolute(source.scratch);
+            try (var chooser = new PointChooser(new RestorePoints(from.store(), volume),
+                    () -> from.versions(volume, scratch, this::reading, (_, why) -> unreadable(why)), scratch)) {
+                if (points.list) {
+                    var lines = PointOptions.listing(chooser, from, volume);
+                    progress().now("");
+                    lines.forEach(line -> print("%s", line));
+                    return;
+                }
+                if (!list) {
+                    Extraction.prepare(environment().absolute(target));
+                }
+                if (wantsPoint) {
+                    givePoint(from.store(), volume, points.choose(chooser, from, atMillis, paths, progress()::warn));
                 } else {
-                    print("%s", PointOptions.describe(from, volume, atMillis, point));
-                    if (source.at != null && point == null) {
-                        print("state      of %s", Instant.ofEpochMilli(atMillis));
-                    }
-                    extract(store, tree);
+                    giveState(from, volume, atMillis, chooser);
                 }
             }
         }
+    }
+
+    private void givePoint(ObjectStore store, String volume, PointChooser.Choice point) throws IOException {
+        try (var tree = point.tree()) {
+            progress().now("");
+            if (list) {
+                list(tree);
+            } else {
+                TargetState.claimForPoint(environment().absolute(target), "the restore point of %s (snapshot %d of volume %s)"
+                        .formatted(point.marker().moment(), point.marker().snapshotNr(), volume), tree);
+                print("%s", PointOptions.describe(point, paths));
+                extract(store, tree);
+            }
+        }
+        if (!point.flaw().isEmpty()) {
+            fail("the files are not of one moment, because the point is incomplete: " + point.flaw());
+        }
+    }
+
+    private void giveState(RestoreSource from, String volume, long atMillis, PointChooser chooser) throws IOException {
+        try (var tree = from.tree(volume, environment().absolute(source.scratch), this::reading, (_, why) -> unreadable(why))) {
+            progress().now("");
+            if (list) {
+                list(tree);
+                return;
+            }
+            var state = source.at == null ? "the latest state" : "the state at " + Instant.ofEpochMilli(atMillis);
+            TargetState.claim(environment().absolute(target), state + " of volume " + volume);
+            print("%s", PointOptions.describeMixedState(chooser, atMillis, "a new directory"));
+            if (source.at != null) {
+                print("state      of %s", Instant.ofEpochMilli(atMillis));
+            }
+            extract(from.store(), tree);
+        }
+    }
+
+    private void reading(int read, int all) {
+        progress().now("reading the catalogue: %d of %d objects".formatted(read, all));
+    }
+
+    private void unreadable(IOException why) {
+        fail(why.getMessage() + "; files may be missing or outdated");
     }
 
     private void list(CatalogueTree tree) throws IOException {

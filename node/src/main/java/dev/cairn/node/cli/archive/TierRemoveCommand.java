@@ -25,7 +25,7 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
             throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status --all DIR' names them");
         for (var snapshot : snapshots(mount(dir)).getSnapshotsList())
             if (snapshot.getOfflineBlocks() > 0 && !TemporarySnapshots.isTemporary(snapshot))
-                throw new CommandFailure("snapshot " + snapshot.getName() + " has offline files, which may be in this tier alone: delete it first");
+                throw new CommandFailure("snapshot " + snapshot.getName() + " has offline files, which may be in this tier alone: copy out what you need of it while an agent runs, and then delete it");
         print("plan       remove the policy; %d files lose their copy in tier %s, and %d deleted files can no longer be undeleted from it",
                 own.getCopiedFiles(), name, tier.requireRemovable());
         if (dryRun.stops(this)) return;

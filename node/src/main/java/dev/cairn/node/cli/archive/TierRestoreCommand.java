@@ -6,6 +6,7 @@ import dev.cairn.proto.CatalogueInode;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.restore.PointChooser;
 import dev.cairn.tier.restore.Selection;
 import dev.cairn.tier.restore.TreeWriter;
 import dev.cairn.tier.store.CatalogueTree;
@@ -58,27 +59,38 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
         var tier = tier();
         var own = Long.toHexString(statVolume(mount(dir)).getFsid());
         long atMillis = parsed(source::atMillis);
+        boolean wantsPoint = parsed(points::isWanted);
         try (var store = Stores.open(tier.policy().bucket());
              var from = source.open(tier.policy().bucket(), atMillis, this::warnOnce)) {
             var lost = source.chooseVolume(from.store(), own);
-            if (points.list) {
-                PointOptions.listing(from, lost).forEach(line -> print("%s", line));
-                return;
-            }
-            var point = points.choose(from, lost, atMillis);
-            var when = point != null ? " at the point of " + point.moment() : source.at == null ? "" : " at " + Instant.ofEpochMilli(atMillis);
-            var what = lost + when + (paths.isEmpty() ? "" : " with only " + paths);
-            tier.requireRestorable(what);
-            print("plan       restore volume %s to %s", what, tier.root());
-            print("%s", PointOptions.describe(from, lost, atMillis, point));
-            // A wrong time or path must not leave a guest in the bucket. The catalogue is read again below, because a living volume
-            // may delete contents until this one has registered.
-            if (dryRun.wanted || point != null || source.at != null || !paths.isEmpty()) {
-                try (var tree = read(from, lost, point)) {
-                    var sizes = new LongSummaryStatistics();
-                    walk(tree, inode -> sizes.accept(inode.getSize()));
+            PointChooser.Choice point;
+            String description;
+            try (var chooser = chooser(from, lost)) {
+                if (points.list) {
+                    var lines = PointOptions.listing(chooser, from, lost);
                     progress().now("");
-                    print("           %d names with %s", sizes.getCount(), Bytes.human(sizes.getSum()));
+                    lines.forEach(line -> print("%s", line));
+                    return;
+                }
+                point = wantsPoint ? points.choose(chooser, from, atMillis, paths, this::warnOnce) : null;
+                description = wantsPoint ? PointOptions.describe(point, paths) : PointOptions.describeMixedState(chooser, atMillis, "an empty volume");
+            }
+            var when = point != null ? " at the point of " + point.marker().moment() : source.at == null ? "" : " at " + Instant.ofEpochMilli(atMillis);
+            var what = lost + when + (paths.isEmpty() ? "" : " with only " + paths);
+            try (var ofPoint = point == null ? null : point.tree()) {
+                progress().now("");
+                tier.requireRestorable(what);
+                print("plan       restore volume %s to %s", what, tier.root());
+                print("%s", description);
+                // A wrong time or path must not leave a guest in the bucket. The catalogue is read again below, because a living volume
+                // may delete contents until this one has registered.
+                if (ofPoint != null) {
+                    printSize(ofPoint);
+                    if (!point.flaw().isEmpty()) failIf(true);
+                } else if (dryRun.wanted || source.at != null || !paths.isEmpty()) {
+                    try (var tree = read(from, lost, null)) {
+                        printSize(tree);
+                    }
                 }
             }
             if (dryRun.stops(this)) {
@@ -111,7 +123,7 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
                 if (done.withoutCopy() > 0) {
                     print("lost       the contents of %d files, which had not been copied yet. Reading them fails until they are overwritten:", done.withoutCopy());
                     writer.eachLost(path -> print("           %s", path));
-                    failIf(writer.hasLost(tier.policy().copy()));
+                    failIf(point != null || writer.hasLost(tier.policy().copy()));
                 }
             }
             tier.endRestore();
@@ -125,9 +137,29 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
         print("start      %s", advice().command("tier run %s DIR".formatted(name)));
     }
 
-    private CatalogueTree read(RestoreSource from, String volume, RestorePoints.Marker point) throws IOException {
-        return from.tree(volume, point, environment().absolute(source.scratch),
-                (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), (_, why) -> unreadable(why));
+    private void printSize(CatalogueTree tree) throws IOException {
+        var sizes = new LongSummaryStatistics();
+        walk(tree, inode -> sizes.accept(inode.getSize()));
+        progress().now("");
+        print("           %d names with %s", sizes.getCount(), Bytes.human(sizes.getSum()));
+    }
+
+    private PointChooser chooser(RestoreSource from, String volume) {
+        var scratch = environment().absolute(source.scratch);
+        return new PointChooser(new RestorePoints(from.store(), volume), () -> from.versions(volume, scratch, this::reading, (_, why) -> unreadable(why)), scratch);
+    }
+
+    /// @param point null for the state of the catalogue
+    private CatalogueTree read(RestoreSource from, String volume, PointChooser.Choice point) throws IOException {
+        if (point == null) return from.tree(volume, environment().absolute(source.scratch), this::reading, (_, why) -> unreadable(why));
+        try (var chooser = chooser(from, volume)) {
+            return chooser.choose(List.of(point.marker()), paths, !point.flaw().isEmpty(), (_, why) -> warnOnce(why))
+                    .orElseThrow(() -> new CommandFailure("the restore point has become unusable meanwhile: run this command again")).tree();
+        }
+    }
+
+    private void reading(int read, int all) {
+        progress().now("reading the catalogue: %d of %d objects".formatted(read, all));
     }
 
     private Selection walk(CatalogueTree tree, Consumer<CatalogueInode> each) throws IOException {
@@ -155,6 +187,7 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
     private void unreadable(IOException why) {
         if (!skipUnreadable) throw new CommandFailure(why.getMessage() + "; bring it back, or add --skip-unreadable to restore the rest", why);
         warnOnce(why.getMessage() + "; files may be missing or outdated");
+        if (points.wanted) failIf(true);
     }
 
     private synchronized void warnOnce(String warning) {

@@ -9,6 +9,7 @@ import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.proto.WaitsListed;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
+import dev.cairn.tier.PointFile;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.agent.TierHealth;
@@ -61,11 +62,13 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         if (tier.hasStanding()) print("lag        %s; the limit is %s", TierFinding.lagText(tier.getStanding()),
                 Ages.text(Duration.ofSeconds(tier.getStanding().getLagLimitSeconds())));
         tier.getUnprotectedList().forEach(path -> print("busy       %s is unprotected: it changed while it was read", path));
+        tier.getBusyInPointList().forEach(path -> print("busy       %s changed while it was read, and a recent restore point protects it", path));
         if (tier.getVerifiedSec() == 0) advise("verified   never: 'cairn tier verify %s DIR' does it", tier.getName());
         else print("verified   %s: looked for %s, and read %s", Instant.ofEpochSecond(tier.getVerifiedSec()), files(tier.getVerifiedFiles()),
                 Bytes.human(tier.getVerifiedReadBytes()));
         print("history    %s", history(tier));
         if (tier.hasStanding()) print("point      %s%s", point(tier), tier.getStanding().getPointUnderWay() ? "; a new one has been begun" : "");
+        if (tier.hasPointProgress()) print("progress   %s, as of %s", PointFile.describe(tier.getPointProgress()), Instant.ofEpochSecond(tier.getPointProgress().getUpdatedSec()));
         for (var file : tier.getUnreadableList())
             print("%-10s %s", file.getWhy(), file.hasPathBase64() ? FileNames.text(file.getPathBase64().toByteArray()) : file.getPath());
         if (tier.getUnreadableFiles() > tier.getUnreadableCount())

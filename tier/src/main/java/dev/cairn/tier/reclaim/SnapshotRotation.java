@@ -1,0 +1,103 @@
+package dev.cairn.tier.reclaim;
+
+import dev.cairn.proto.RotationState;
+import dev.cairn.proto.RotationState.DeferredFree;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotList;
+import dev.cairn.proto.SnapshotSchedule;
+import dev.cairn.text.Json;
+import dev.cairn.tier.TierState;
+import dev.cairn.transaction.TemporarySnapshots;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.TreeMap;
+import org.jspecify.annotations.NullMarked;
+
+/// Decides whether blocks that a snapshot has are released. That frees nothing now, and a reader would need as many blocks again. So
+/// beside a single snapshot they stay online. But where snapshots take turns, each new one inherits every online block, and waiting
+/// would never end. There the blocks are released, and become free when today's snapshots have gone.
+///
+/// Such a deferred free counts towards `release.keep-free`. Otherwise every round would release more, until nothing was online.
+@NullMarked
+final class SnapshotRotation {
+    private static final String FILE = "rotation";
+    /// A monthly snapshot may be some days late.
+    private static final Duration TURN_MAX = Duration.ofDays(35);
+    /// They must fit into one extended attribute.
+    private static final int DEFERRED_MAX = 500;
+
+    private final RotationState before;
+    private final List<SnapshotInfo> snapshots;
+    private final long nowSeconds;
+    private final int firstNr;
+    private final boolean rotates;
+    private final TreeMap<Integer, DeferredFree> deferredByNewest = new TreeMap<>();
+
+    private SnapshotRotation(RotationState before, SnapshotList list, long nowSeconds) {
+        this.before = before;
+        this.nowSeconds = nowSeconds;
+        snapshots = list.getSnapshotsList();
+        var lasting = snapshots.stream().filter(snapshot -> !TemporarySnapshots.isTemporary(snapshot)).toList();
+        firstNr = lasting.isEmpty() ? 0 : before.getFirstNr() != 0 ? before.getFirstNr() : lasting.getFirst().getNr();
+        rotates = !list.getSchedule().equals(SnapshotSchedule.getDefaultInstance())
+                || (!lasting.isEmpty() && lasting.getLast().getNr() != firstNr && isRecent(lasting.getLast()));
+        before.getDeferredList().forEach(deferred -> defer(holders(deferred), deferred.getBytes()));
+    }
+
+    static SnapshotRotation read(TierState state, SnapshotList list, long nowSeconds) throws IOException {
+        var line = state.line(FILE);
+        var before = line.isEmpty() ? RotationState.newBuilder() : Json.read(line, RotationState.newBuilder());
+        return new SnapshotRotation(before.build(), list, nowSeconds);
+    }
+
+    /// Only the agent that holds the lock for releasing may write.
+    void write(TierState state) throws IOException {
+        var after = RotationState.newBuilder().setFirstNr(firstNr)
+                .addAllDeferred(deferredByNewest.reversed().values().stream().limit(DEFERRED_MAX).toList()).build();
+        if (!after.equals(before)) {
+            state.replace(FILE, Json.sparse(after));
+        }
+    }
+
+    /// Whether `release.after` releases shared blocks. A nearly full volume could not read them back.
+    boolean releasesByAge(boolean hasRoom) {
+        return rotates && hasRoom;
+    }
+
+    /// Whether more shared blocks are released for room, provided that their snapshots [#goSoon].
+    boolean releasesForRoom(long missingBytes) {
+        return rotates && deferredBytes() < missingBytes;
+    }
+
+    /// A snapshot that has outlived the longest turn may stay for ever.
+    boolean goSoon(List<SnapshotInfo> holders) {
+        return holders.stream().allMatch(this::isRecent);
+    }
+
+    private boolean isRecent(SnapshotInfo snapshot) {
+        return nowSeconds - snapshot.getCreatedSeconds() <= TURN_MAX.toSeconds();
+    }
+
+    /// @param holders the snapshots that have these released bytes, the oldest first
+    void defer(List<SnapshotInfo> holders, long bytes) {
+        if (!holders.isEmpty() && goSoon(holders)) {
+            var added = DeferredFree.newBuilder().setOldestNr(holders.getFirst().getNr()).setNewestNr(holders.getLast().getNr());
+            deferredByNewest.merge(added.getNewestNr(), added.setBytes(bytes).build(), (one, other) -> one.toBuilder()
+                    .setOldestNr(Math.min(one.getOldestNr(), other.getOldestNr())).setBytes(one.getBytes() + other.getBytes()).build());
+        }
+    }
+
+    long deferredBytes() {
+        return deferredByNewest.values().stream().mapToLong(DeferredFree::getBytes).sum();
+    }
+
+    /// The snapshots for whose end the deferred bytes wait.
+    List<SnapshotInfo> awaited() {
+        return deferredByNewest.values().stream().flatMap(deferred -> holders(deferred).stream()).distinct().toList();
+    }
+
+    private List<SnapshotInfo> holders(DeferredFree deferred) {
+        return snapshots.stream().filter(one -> one.getNr() >= deferred.getOldestNr() && one.getNr() <= deferred.getNewestNr()).toList();
+    }
+}
