@@ -14,6 +14,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /// The exit codes of `--point`, and the targets that it refuses.
 @Tag("slow")
+@SuppressWarnings("try") // Closing the mounts may be interrupted, which fails the test.
 class PointChoiceTest {
     @TempDir
     Path dir;
@@ -22,7 +23,9 @@ class PointChoiceTest {
     private TwoMounts volume(long fsid) throws Exception {
         assumeTrue(Libc.effectiveUid() == 0 && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
         mount = Files.createDirectory(dir.resolve("a" + fsid));
-        return new TwoMounts(mount, Files.createDirectory(dir.resolve("b" + fsid)), 4096, fsid);
+        var mounts = new TwoMounts(mount, Files.createDirectory(dir.resolve("b" + fsid)), 4096, fsid);
+        mounts.volume.hasRealDate = true;
+        return mounts;
     }
 
     private String sh(String script) {
@@ -49,8 +52,6 @@ class PointChoiceTest {
 
     private void makeMondaysPoint() {
         tier("add cold ../store").orFail();
-        // This server's clock begins in 1970.
-        sh("echo 'history.keep = forever' >>.cairn/tiers/cold/policy.conf");
         write("monday");
         sh("ln -s ./db// link; ln db/index second; mkfifo pipe; touch $'\\xff'");
         tier("run --once --point cold").orFail();

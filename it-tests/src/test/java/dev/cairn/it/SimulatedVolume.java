@@ -74,6 +74,8 @@ final class SimulatedVolume implements AutoCloseable {
     final List<Journalled> journal = new CopyOnWriteArrayList<>();
     final LongAdder serverRequests = new LongAdder();
     private final ActorTestKit kit = ActorTestKit.create();
+    /// Otherwise the server's date stays at the start of 1970.
+    volatile boolean hasRealDate;
     private final Recording recording;
     private final Map<Integer, DeviceGate> gates = new HashMap<>();
     final MountClient mount;
@@ -166,7 +168,7 @@ final class SimulatedVolume implements AutoCloseable {
 
     private Behavior<ServerProtocol.FromMount> server(ServerState state) {
         return Behaviors.setup(context -> {
-            var core = new ServerCore(state, ServerSettings.DEFAULT);
+            var core = new ServerCore(state, ServerSettings.DEFAULT, state::geometry, () -> hasRealDate ? System.currentTimeMillis() : 0);
             core.expectNoOtherSlots();
             var mounts = new HashMap<Long, ActorRef<ServerProtocol.ToMount>>();
             var geometry = VolumeGeometry.newBuilder().setFormat(Formats.NEWEST).setFsid(FSID).setMetadataBlocks(metadata.blocks())
