@@ -16,7 +16,7 @@ import java.util.concurrent.TimeUnit;
 /// @param own             this node's scrub
 public record ScrubSchedule(int everyDays, long finishedSeconds, ScrubReport own, long nowSeconds) {
     private static final int DEFAULT_DAYS = 30;
-    /// A scrub that yields to programs all the time needs ten days for a large hard disk.
+    /// A scrub may need ten days for a large hard disk that programs keep busy all the time.
     private static final Duration GRACE = Duration.ofDays(15);
     private static final Duration RESUMED_AFTER = Duration.ofHours(1);
 

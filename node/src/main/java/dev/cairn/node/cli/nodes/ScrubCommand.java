@@ -125,7 +125,7 @@ final class ScrubCommand extends Cairn.Group {
     @Command(name = "start", description = "Starts a scrub, resumes a stopped one, or changes the rate of one that runs.")
     static final class Start extends Action {
         @Option(names = "--rate", paramLabel = "SIZE", description = "Check at most this much per second, with all its copies. "
-                + "Default: as fast as each disk reads, and an eighth of that while programs use the volume.")
+                + "Default: as fast as each disk reads, in the time that programs leave it.")
         String rate;
 
         @Option(names = "--restart", description = "Start from the beginning instead of resuming.")
