@@ -105,6 +105,16 @@ class NodeTest {
     }
 
     @Test
+    void the_manual_lists_each_series_with_its_labels() throws Exception {
+        start(false);
+        await().until(() -> get("/metrics").body().contains("cairn_server_answers 1"));
+        var series = get("/metrics").body().lines().filter(line -> line.startsWith("cairn_") && !line.contains("_seconds_bucket"))
+                .map(line -> "| `" + line.replaceAll("=\"[^\"]*\"| \\S+$|(?<=_seconds)_(count|sum|max)", "") + "` |").distinct().toList();
+        var page = Files.readString(Path.of("../docs/reference/metrics.md"));
+        assertThat(series).filteredOn(row -> !page.contains(row)).isEmpty();
+    }
+
+    @Test
     void status_and_metrics_say_everything() throws Exception {
         start(false);
         var status = ConfigFactory.parseString(get("/status").body());

@@ -8,6 +8,8 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Comparator;
+import java.util.Locale;
+import java.util.Optional;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -59,7 +61,48 @@ class ReferenceTest {
         }
     }
 
-    private static String row(String... cells) {
+    @Test
+    void everyMetricIsInTheManual() throws IOException {
+        hold("metrics.md", MetricList.tables());
+    }
+
+    @Test
+    void everyAlertIsInTheManual() throws IOException {
+        var text = new StringBuilder("\n| alert | severity | after | says | remedy |\n| --- | --- | --- | --- | --- |\n");
+        var rules = Files.readString(Path.of("../deploy/prometheus/cairn.rules.yml")).replaceAll("\\{\\{ with .*?\\{\\{ end }}", "");
+        rules = Pattern.compile("\\{\\{ \\$(?:labels\\.)?(\\w+).*?}}").matcher(rules)
+                .replaceAll(variable -> variable.group(1).toUpperCase(Locale.ROOT));
+        Stream.of(rules.split("- alert: ")).skip(1).forEach(rule -> text.append(row("`" + first("(\\w+)", rule).orElseThrow() + "`",
+                first("severity: (\\w+)", rule).orElseThrow(), first(" for: (\\w+)", rule).orElse("at once"),
+                first("summary: \"(.*)\"", rule).orElseThrow(), first("action: \"(.*)\"", rule).orElseThrow())));
+        hold("alerts.md", text);
+    }
+
+    private static Optional<String> first(String pattern, String text) {
+        return Pattern.compile(pattern).matcher(text).results().map(match -> match.group(1)).findFirst();
+    }
+
+    /// The page's first table names the message that each command prints.
+    @Test
+    void everyJsonKeyIsInTheManual() throws IOException, ReflectiveOperationException {
+        var page = Files.readString(Path.of("../docs/reference/json.md"));
+        var written = page.substring(0, page.indexOf(MARK));
+        var keys = new JsonKeyList();
+        for (var link : Pattern.compile("\\[([A-Z][\\w.]+)]\\(#").matcher(written).results().toList()) {
+            keys.add(link.group(1));
+        }
+        hold("json.md", keys.tables());
+        assertThat(withJson(Commands.all()).filter(name -> !written.contains("`" + name + "`")))
+                .as("commands with --json that the first table of docs/reference/json.md lacks").isEmpty();
+    }
+
+    private static Stream<String> withJson(CommandLine command) {
+        var spec = command.getCommandSpec();
+        return Stream.concat(spec.findOption("--json") == null ? Stream.empty() : Stream.of(spec.qualifiedName().replace("cairn ", "")),
+                command.getSubcommands().values().stream().flatMap(ReferenceTest::withJson));
+    }
+
+    static String row(String... cells) {
         var escaped = Stream.of(cells).map(cell -> cell.replace("|", "\\|").replaceAll("'(cairn [^']+)'", "`$1`"));
         return "| " + String.join(" | ", escaped.toList()) + " |\n";
     }

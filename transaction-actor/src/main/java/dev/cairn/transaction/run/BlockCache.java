@@ -105,10 +105,10 @@ public final class BlockCache {
         this.fsid = fsid;
         this.bytesMax = bytesMax;
         substitutes = new Substitutes(meta, fsid);
-        counter(meters, tags, "hits", "Blocks found in memory", hits);
-        counter(meters, tags, "misses", "Blocks that had to be fetched", misses);
-        counter(meters, tags, "evictions", "Blocks dropped to make room", evictions);
-        counter(meters, tags, "damaged", "Blocks that could not be read or trusted", damages);
+        counter(meters, tags, "cairn.block.cache.hits", "Blocks found in memory", hits);
+        counter(meters, tags, "cairn.block.cache.misses", "Blocks that had to be fetched", misses);
+        counter(meters, tags, "cairn.block.cache.evictions", "Blocks dropped to make room", evictions);
+        counter(meters, tags, "cairn.block.cache.damaged", "Blocks that could not be read or trusted", damages);
         Gauge.builder("cairn.block.cache.bytes", this, BlockCache::bytes).tags(tags).baseUnit("bytes")
                 .description("Heap bytes of cached blocks").register(meters);
         Gauge.builder("cairn.block.cache.max.bytes", this, cache -> cache.bytesMax).tags(tags).baseUnit("bytes")
@@ -116,7 +116,7 @@ public final class BlockCache {
     }
 
     private static void counter(MeterRegistry meters, Tags tags, String name, String what, LongAdder adder) {
-        FunctionCounter.builder("cairn.block.cache." + name, adder, LongAdder::sum).tags(tags).description(what)
+        FunctionCounter.builder(name, adder, LongAdder::sum).tags(tags).description(what)
                 .register(meters);
     }
 
