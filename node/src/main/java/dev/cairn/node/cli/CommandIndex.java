@@ -28,7 +28,8 @@ final class CommandIndex {
             section("Disks and machines",
                     entry("device", "Lists, adds, replaces and removes disks", "list /archive", "add /dev/sdc /archive",
                             "replace 3 /dev/sdd /archive", "remove --dry-run 4 /archive"),
-                    entry("copies", "Shows or sets the number of replicas, and the rate of rebuilds", "--data 3 /archive"),
+                    entry("copies", "Shows or sets replicas or parity, and the rate of rebuilds", "--data 3 /archive",
+                            "--data 4+2 /archive"),
                     entry("resize", "Grows into disks that were enlarged", "/archive"),
                     entry("invite", "Prints a token with which one more machine joins", "/archive"),
                     entry("retire", "Takes a machine out of the cluster", "/archive"),
@@ -125,7 +126,7 @@ final class CommandIndex {
 
     private static String text() {
         var text = new StringBuilder();
-        for (var section : SECTIONS) {
+        for (var section : SECTIONS.subList(0, SECTIONS.size() - 1)) {
             int columns = section.entries().stream().mapToInt(entry -> entry.name().length()).reduce(NAME_COLUMNS_MIN, Math::max);
             text.append('\n').append(section.heading()).append(":\n");
             for (var entry : section.entries()) {
@@ -133,6 +134,9 @@ final class CommandIndex {
                 text.append(entry.summary()).append('\n');
             }
         }
-        return text.toString();
+        // Few people need the low-level commands, so they get only their names.
+        var lowLevel = SECTIONS.getLast();
+        var names = String.join(", ", lowLevel.entries().stream().map(Entry::name).toList());
+        return text + "\n" + lowLevel.heading() + ":\n" + names.replaceAll("(.{1,78})(?: |$)", "  $1\n");
     }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.node.Commands;
 import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import picocli.CommandLine;
 
@@ -15,10 +16,12 @@ class HelpTest {
     }
 
     @Test
-    void everyCommandHasOneLineBelowAHeading() {
+    void everyCommandIsNamedBelowAHeading() {
         assertThat(help(cairn)).allMatch(line -> line.length() <= 80).containsSubsequence("Everyday:", "Low level, from scoutfs:");
-        assertThat(help(cairn).stream().filter(line -> line.matches("  [a-z].*")).map(line -> line.strip().split(" ", 2)[0]))
+        assertThat(help(cairn).stream().filter(line -> line.matches("  [a-z].*"))
+                .flatMap(line -> Stream.of(line.strip().split("  ", 2)[0].split(", ?"))))
                 .containsExactlyInAnyOrderElementsOf(cairn.getSubcommands().keySet());
+        assertThat(help(cairn)).anyMatch(line -> line.contains("parity")).anyMatch(line -> line.startsWith("  stat, statfs, "));
     }
 
     @Test
