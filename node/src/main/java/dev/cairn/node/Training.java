@@ -47,6 +47,8 @@ import java.util.function.Consumer;
 final class Training {
     private static final String SIZE = "256M";
     private static final Duration WORK = Duration.ofSeconds(5), CLUSTER_WORK = Duration.ofSeconds(20);
+    /// An image may be built on a busy machine.
+    private static final Duration CALL_WITHIN = Duration.ofMinutes(1);
     private static final int FILES = 200, FILE_BYTES = 10_000;
 
     private final StateDirectory state;
@@ -103,7 +105,6 @@ final class Training {
             commands();
         } else {
             System.err.println("nothing can be mounted here: using the volume without the kernel");
-            opened = new CompletableFuture<>();
             node = start(List.of());
             useClient(opened.join());
         }
@@ -172,8 +173,10 @@ final class Training {
     private CompletableFuture<Integer> start(List<NodeConfig.Mount> mounts) throws IOException {
         var config = config(state, mounts);
         state.configure(config);
-        var node = background(() -> NodeRunner.run(config, System.getenv(), running -> opened.complete(running.volume())));
-        node.whenComplete((_, failure) -> opened.completeExceptionally(failure != null ? failure : new IOException("the node has ended")));
+        // The end of a node that could not mount must not fail the future of the next one.
+        var volume = opened = new CompletableFuture<>();
+        var node = background(() -> NodeRunner.run(config, System.getenv(), running -> volume.complete(running.volume())));
+        node.whenComplete((_, failure) -> volume.completeExceptionally(failure != null ? failure : new IOException("the node has ended")));
         while (!node.isDone() && (state.running().isEmpty() || !mounts.isEmpty() && !MountTable.read().cairnAt(mount))) {
             LockSupport.parkNanos(10_000_000);
         }
@@ -248,11 +251,11 @@ final class Training {
             call(client, tx -> Namespace.rename(tx, Inode.ROOT_INO, name, Inode.ROOT_INO, other, 0, caller, now));
             call(client, tx -> Namespace.unlink(tx, Inode.ROOT_INO, other, now));
         }
-        client.commit(WORK, () -> "the training's changes");
+        client.commit(CALL_WITHIN, () -> "the training's changes");
         registered.mount().stop().toCompletableFuture().join();
     }
 
     private static void call(VolumeClient client, Consumer<Tx> body) throws IOException {
-        client.run("training", Operation.Hold.ALLOCATE, body, WORK, () -> "a call of the training");
+        client.run("training", Operation.Hold.ALLOCATE, body, CALL_WITHIN, () -> "a call of the training");
     }
 }

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.access;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.linux.Container;
 import dev.cairn.proto.SlotNode;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.FileTree;
@@ -47,7 +48,7 @@ public final class NodeIdentity implements AutoCloseable {
                 file.truncate(0);
                 file.write(ByteBuffer.wrap((ProcessHandle.current().pid() + "\n").getBytes(StandardCharsets.US_ASCII)), 0);
                 var nodeId = nodeId(state);
-                return new NodeIdentity(file, lock, nodeId, NodePlace.hash(Path.of("/"), path, nodeId));
+                return new NodeIdentity(file, lock, nodeId, NodePlace.hash(Path.of("/"), path, nodeId, Container.current()));
             } catch (IOException | RuntimeException e) {
                 file.close();
                 throw e;

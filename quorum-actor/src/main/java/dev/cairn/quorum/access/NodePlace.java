@@ -1,9 +1,11 @@
 package dev.cairn.quorum.access;
 
+import dev.cairn.linux.Container;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Optional;
 import java.util.TreeSet;
 import java.util.UUID;
 
@@ -13,8 +15,10 @@ final class NodePlace {
 
     /// @param root where `sys` and `proc` are
     /// @param lock the locked file in the state directory
-    static long hash(Path root, Path lock, String nodeId) throws IOException {
-        var place = String.join("\n", nodeId, hardware(root), read(root.resolve("proc/sys/kernel/hostname")),
+    static long hash(Path root, Path lock, String nodeId, Optional<Container> container) throws IOException {
+        // Each container has a new host name, and all have the same paths. The directory on the host tells a copy from the original.
+        var host = container.isPresent() ? container.get().sourceOf(lock) : read(root.resolve("proc/sys/kernel/hostname"));
+        var place = String.join("\n", nodeId, hardware(root), host,
                 lock.toRealPath().toString(), Files.getAttribute(lock, "unix:ino").toString());
         return UUID.nameUUIDFromBytes(place.getBytes(StandardCharsets.UTF_8)).getLeastSignificantBits();
     }

@@ -2,10 +2,13 @@ package dev.cairn.quorum.access;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.linux.Container;
+import dev.cairn.linux.MountTable;
 import dev.cairn.quorum.server.decision.Incarnations;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -14,11 +17,20 @@ class NodePlaceTest {
 
     @TempDir
     Path root;
+    private Optional<Container> container = Optional.empty();
 
     private long with(String file, String text) throws IOException {
         Files.createDirectories(root.resolve(file).getParent());
         Files.writeString(root.resolve(file), text);
-        return NodePlace.hash(root, root, "node");
+        return NodePlace.hash(root, root, "node", container);
+    }
+
+    @Test
+    void the_host_name_counts_only_outside_a_container() throws IOException {
+        var name = "proc/sys/kernel/hostname";
+        assertThat(with(name, "a")).isNotEqualTo(with(name, "b"));
+        container = Optional.of(new Container(MountTable.read()));
+        assertThat(with(name, "a")).isEqualTo(with(name, "b"));
     }
 
     @Test

@@ -239,6 +239,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         if (state.origin().isPresent()) {
             throw new CommandFailure("a service runs the node in %s; stop it, and repeat this command".formatted(state.dir()));
         }
+        ContainerChecks.requireToOutliveNode();
         say("restarting the node");
         DownCommand.stop(state, false, STOPPED_WITHIN, up.progress());
     }

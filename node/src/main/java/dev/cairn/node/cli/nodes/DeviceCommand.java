@@ -68,6 +68,7 @@ final class DeviceCommand extends Cairn.Group {
         /// Refuses a disk that holds something else, and returns its size in bytes. The node checks it again under its lock.
         long inspect(NodeClient node, Path disk, DryRun dryRun) throws IOException {
             var path = environment().absolute(disk);
+            ContainerChecks.requirePersistent(List.of(path));
             var report = node.status().report();
             var copies = CopiesCommand.order(node, "do=list");
             if (!copies.getOwnDisks()) {
@@ -96,6 +97,7 @@ final class DeviceCommand extends Cairn.Group {
         /// @return the device's number
         int add(Path disk) throws IOException {
             var node = node();
+            ContainerChecks.requirePersistent(List.of(environment().absolute(disk)));
             if (!CopiesCommand.order(node, "do=list").getOwnDisks()) {
                 return addToPair(node, disk);
             }

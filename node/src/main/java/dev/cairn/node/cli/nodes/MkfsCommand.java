@@ -87,6 +87,7 @@ final class MkfsCommand extends Cairn.Subcommand {
         }
         var metaPath = environment().absolute(meta);
         var dataPath = environment().absolute(data);
+        ContainerChecks.requirePersistent(List.of(metaPath, dataPath));
         var request = new FormatRequest(metaPath, dataPath, optionalSize("-m", metaSize), optionalSize("-d", dataSize), quorum, zoneBlocks,
                 META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format, metadataCopies == null ? 0 : metadataCopies);
         var made = VolumeFormat.format(request, destroyed -> {

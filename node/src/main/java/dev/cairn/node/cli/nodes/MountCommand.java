@@ -65,6 +65,7 @@ final class MountCommand extends Cairn.Subcommand {
         // Looked at here although the node opens them again: what is wrong with a device belongs on this terminal.
         var fsid = VolumeFiles.fsid(parsed.volume(), new StateDirectory(parsed.state()));
         var state = named != null ? named : new StateDirectory(defaultState(fsid, parsed.slot(), dir));
+        if (parsed.slot().isPresent()) ContainerChecks.requirePersistent(List.of(state.dir()));
         state.create();
         if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + Advice.quote(state.dir()) + "' says what it does");
         if (parsed.slot().isPresent()) Relocation.beforeMount(state, parsed.volume().pair(), this);

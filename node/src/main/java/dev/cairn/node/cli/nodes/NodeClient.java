@@ -99,7 +99,8 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
     private static CommandFailure noNode(Path dir) {
         return new CommandFailure(MountTable.read().cairnAt(dir)
                 ? "no node of this user answers for " + dir + ": if 'cairn status' shows one that is starting or busy, try again; otherwise run the "
-                        + "command as the mount's owner" : dir + " is not the mount point of a Cairn volume");
+                        + "command as the mount's owner; " + ContainerChecks.ASK_INSIDE
+                : dir + " is not the mount point of a Cairn volume");
     }
 
     private static Optional<StateDirectory> serving(Environment environment, Predicate<Path> mount) throws IOException {

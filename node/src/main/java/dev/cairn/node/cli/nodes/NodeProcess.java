@@ -1,6 +1,7 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.Poll;
+import dev.cairn.linux.ProcessCalls;
 import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
@@ -20,11 +21,16 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /// Starts a node in the background and waits until its mounts are usable.
 record NodeProcess(Environment environment, StateDirectory state, Progress progress) {
@@ -49,6 +55,24 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
         state.takeWarning().ifPresent(what -> progress.warn(advice().complete(what)));
     }
 
+    /// Runs the node in the foreground, in a JVM with a node's heap and flags. Returns only by an exception.
+    void replaceThisProcess() throws IOException {
+        var heap = state.heap(environment.variables());
+        var variables = new HashMap<>(environment.variables());
+        heap.ifPresent(size -> variables.put(StateDirectory.HEAP_VARIABLE, size));
+        variables.computeIfPresent("CAIRN_JAR", (_, jar) -> jar.isEmpty() ? null : environment.absolute(Path.of(jar)).toString());
+        try {
+            // Many messages send their reader to this file.
+            Files.writeString(state.log(), Instant.now() + " the node logs to its terminal or its container (docker logs NAME)\n",
+                    StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+        } catch (IOException e) {
+            progress.warn("cannot write " + state.log() + ": " + e.getMessage());
+        }
+        environment.out().flush();
+        ServiceCalls.becomeIoFlusher();
+        ProcessCalls.execute(command(heap), variables, _ -> false);
+    }
+
     /// The node goes on starting after Ctrl-C, as it would at boot.
     private void startAs(BootUnit unit, Optional<String> heap) throws IOException {
         unit.write(environment.variables(), heap);
@@ -68,6 +92,8 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
 
     private void startHere(Optional<String> heap) throws IOException {
         var builder = new ProcessBuilder(command(heap));
+        // Out of the session of whoever started this: its terminal closes, and Ctrl-C is not for the node.
+        builder.command().addFirst("setsid");
         heap.ifPresent(size -> builder.environment().put(StateDirectory.HEAP_VARIABLE, size));
         builder.redirectInput(ProcessBuilder.Redirect.from(new File("/dev/null")));
         builder.redirectErrorStream(true);
@@ -242,8 +268,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
 
     /// The launcher knows how a node's JVM is to be started; without it, this JVM's own program is started anew.
     private List<String> command(Optional<String> heap) {
-        // Out of the session of whoever started this: its terminal closes, and Ctrl-C is not for the node.
-        var command = new ArrayList<>(List.of("setsid"));
+        var command = new ArrayList<String>();
         var launcher = System.getProperty(LAUNCHER);
         if (launcher != null && Files.isExecutable(Path.of(launcher))) {
             command.add(launcher);
@@ -253,7 +278,8 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
             command.add("--enable-native-access=ALL-UNNAMED");
             command.add("--sun-misc-unsafe-memory-access=allow");
             command.add("-cp");
-            command.add(System.getProperty("java.class.path"));
+            command.add(Stream.of(System.getProperty("java.class.path").split(":"))
+                    .map(entry -> Path.of(entry).toAbsolutePath().toString()).collect(Collectors.joining(":")));
             command.add(Successor.MAIN_CLASS);
         }
         command.addAll(List.of("node-in-background", state.config().toString()));

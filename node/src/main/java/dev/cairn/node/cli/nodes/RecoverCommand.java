@@ -59,6 +59,7 @@ final class RecoverCommand extends StateCommand.Printing {
         if (acceptLoss && forceLabel) {
             throw usage("--force-label does nothing else; run it first, and --accept-loss afterwards");
         }
+        ContainerChecks.requirePersistent(List.of(state().dir()));
         LogSetup.level(NodeConfig.LogLevel.ERROR);
         var disks = where.stream().map(environment()::absolute).toList();
         if (disks.isEmpty() ? new MemberFile(state()).exists()

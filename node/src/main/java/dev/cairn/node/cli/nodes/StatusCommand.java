@@ -75,7 +75,7 @@ final class StatusCommand extends StateCommand.Printing {
         }
     }
 
-    private static Condition whyStopped(StateDirectory state) {
+    private Condition whyStopped(StateDirectory state) {
         try {
             return new HistoryFile(state).obstacle()
                     .orElseGet(() -> new Condition(Condition.Name.NOT_RUNNING, whyNotRunning(state), howToStart(state)));
@@ -84,7 +84,11 @@ final class StatusCommand extends StateCommand.Printing {
         }
     }
 
-    private static String howToStart(StateDirectory state) {
+    private String howToStart(StateDirectory state) {
+        var foreign = MountTable.read().entries().stream().filter(MountTable.Entry::isCairn).map(MountTable.Entry::dir).findFirst();
+        if (!state.exists() && stateOption == null && foreign.isPresent())
+            return StaleMounts.dead(foreign.get()) ? "the node of %s has died: start its container or its service again".formatted(foreign.get())
+                    : "%s belongs to no node of this user: ask as its owner, or, %s".formatted(foreign.get(), ContainerChecks.ASK_INSIDE);
         if (!state.exists()) return "check the path, or make a volume with 'cairn up --state STATE DIR', where DIR is its mount point";
         if (state.isRestarting()) return NodeProcess.DURING_RESTART;
         return state.nodeAlive() ? Condition.Name.STARTING.action : state.howToStartService().orElse(Condition.Name.NOT_RUNNING.action);

@@ -14,6 +14,7 @@ import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.host.BareMountPoint;
 import dev.cairn.node.layout.PairNames;
+import dev.cairn.node.layout.RescueDevices;
 import dev.cairn.node.layout.VolumeFiles;
 import dev.cairn.node.member.JoinToken;
 import dev.cairn.node.member.MemberFile;
@@ -99,6 +100,10 @@ final class UpCommand extends StateCommand {
     @Option(names = "--no-at-boot", description = "Undo --at-boot.")
     boolean notAtBoot;
 
+    @Option(names = {"-f", "--foreground"},
+            description = "Become the node, and log here instead of to node.log. SIGTERM and Ctrl-C unmount, commit and exit with 0.")
+    boolean foreground;
+
     @Option(names = "--rescue",
             description = "Mount what is left of a damaged volume read-only, and write nothing to its devices or its journal.")
     boolean rescue;
@@ -130,12 +135,15 @@ final class UpCommand extends StateCommand {
         if (atBoot && notAtBoot) throw usage("--at-boot and --no-at-boot exclude each other");
         if (rescue && (atBoot || notAtBoot)) throw usage("--rescue goes with neither --at-boot nor --no-at-boot");
         if (rescue && (dryRun.wanted || !givenUp.isEmpty())) throw usage("--rescue changes nothing, and takes neither --dry-run nor --give-up");
+        if (foreground && atBoot) throw usage("--foreground and --at-boot exclude each other");
+        ContainerChecks.checkMountPoint(dir, progress());
         var boot = new BootSetup(this);
         if (atBoot) boot.requirePossible();
         if (rescue) {
             rescue(state, dir);
             return;
         }
+        ContainerChecks.requirePersistent(Stream.concat(Stream.of(state.dir()), cluster.disks().stream()).toList());
         if (!state.exists()) former.checkNewVolume(dir, state);
         if (!state.exists() && token == null && Files.exists(state.pendingRecovery()))
             throw new CommandFailure(("a recovery into %s has not been finished, so this would make a new, empty volume. Repeat "
@@ -188,16 +196,25 @@ final class UpCommand extends StateCommand {
         // Two of these commands at once would both make the volume.
         try (var turnstile = FileChannel.open(state.dir().resolve("up.lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
                 var _ = turnstile.lock()) {
+            if (foreground) requireStopped(state);
             if (notAtBoot) new BootSetup(this).disable();
             if (!state.nodeAlive()) BootUnit.settle(state);
             cluster.run(dir);
             if (!state.exists()) new NewVolume(environment(), state).make(metaSize, dataSize, compliance, dir);
-            else if (listen == null && (metaSize != null || dataSize != null))
+            // A supervisor repeats the very command that has made the volume.
+            else if (listen == null && !foreground && (metaSize != null || dataSize != null))
                 throw usage("there is a volume in " + state.dir() + " already: --meta-size and --data-size are for new ones");
             if (atBoot) new BootSetup(this).enable(dir);
             bringUp(state, dir);
             new BootSetup(this).protectMountPoint(true);
         }
+    }
+
+    private void requireStopped(StateDirectory state) {
+        // The node of an earlier container is not among this one's running nodes.
+        if (state.exists()) StaleMounts.release(environment(), state, NodeConfig.load(state.config()).mounts(), progress());
+        if (state.nodeAlive())
+            throw new CommandFailure("the node in " + state.dir() + " is running; stop its container, or run 'cairn down --state STATE'");
     }
 
     /// Can be read while the node runs.
@@ -252,6 +269,11 @@ final class UpCommand extends StateCommand {
         var fsid = VolumeFiles.label(devices, state).fsidText();
         prepare(dir);
         var config = RescueMount.configure(this, wanted(NodeConfig.load(state.config()), dir), new NodeConfig.Rescue(devices, List.of(state.journal())), fsid, dir);
+        if (foreground) {
+            var rescuer = new StateDirectory(config.state());
+            print("report     %s will list the files that are not shown as they were", RescueDevices.report(rescuer));
+            new NodeProcess(environment(), rescuer, progress()).replaceThisProcess();
+        }
         RescueMount.start(this, config);
         print("mounted at %s, read-only", dir);
         print("stop       %s", advice().command("umount DIR"));
@@ -272,7 +294,9 @@ final class UpCommand extends StateCommand {
                 if (!copy && !mount.dir().equals(dir)) StaleMounts.detach(mount.dir(), progress());
             prepare(dir);
             remember(state, config, dir);
-            process.start();
+            if (foreground && invites) print("next       %s", advice().command("invite DIR"));
+            if (foreground) process.replaceThisProcess();
+            else process.start();
             return;
         }
         if (!wanted(config, dir).equals(config.withMounts(List.of(config.mountAt(dir)))))

@@ -1,0 +1,82 @@
+#!/bin/bash
+# Runs the image's entry point in namespaces of its own, as a container engine would: see ForegroundTest.
+#
+#   container.sh REPOSITORY DIR
+set -Eeuo pipefail
+repository=$1 dir=$2
+archive=$dir/mounts/archive count=0 limit=$((1000 << 20))
+export PATH=$repository:$PATH XDG_DATA_HOME=$dir/data
+unset CAIRN_HEAP
+cd "$dir"
+trap '((BASH_SUBSHELL)) || { echo "line $LINENO has failed"; cat log; }' ERR
+mkdir data mounts memory
+mount --bind data data
+mount --bind --make-shared mounts mounts
+mount -t tmpfs -o mode=755 none memory
+
+# Each container has another host name, and a /run and a memory limit of its own.
+launch() {
+    count=$((count + 1))
+    # shellcheck disable=SC2016
+    CAIRN_CONTAINER=1 unshare --uts --mount --propagation unchanged ${OWN_PIDS:+--pid --mount-proc} --kill-child sh -ec '
+        echo "$1" >/proc/sys/kernel/hostname
+        mount -t tmpfs none /run
+        mount -t tmpfs none /sys/fs/cgroup
+        echo "$2" >/sys/fs/cgroup/memory.max
+        shift 2
+        exec "$@"' "$dir" "container-$count" "$limit" "$repository/deploy/container/entrypoint" "$@" >log 2>&1 &
+}
+
+refused() {    # MESSAGE ARGUMENT...
+    launch "${@:2}"
+    if wait $!; then return 1; fi
+    grep -F -- "$1" log
+}
+
+start() {
+    : >log
+    launch up --data-size 256M --meta-size 256M "$archive"
+    engine=$!
+    until grep -q ' usable ' log; do
+        kill -0 $engine || return 1
+        sleep 0.2
+    done
+    node=$(pgrep -P $engine)
+}
+
+stop() {
+    kill -TERM "$node"
+    wait $engine
+}
+
+refused 'would vanish with the container' up --state "$dir/memory/state" "$archive"
+refused 'would vanish with the container' up --device "$dir/memory/disk.img" "$archive"
+refused 'mount below it' up "$dir/mounts"
+CAIRN_HEAP=1g refused 'cannot hold a heap of 1g' up "$archive"
+test -z "$(find data memory -mindepth 1)"
+
+start
+grep -z -e -Xmx500m "/proc/$node/cmdline"
+cp data/cairn/node_id first-id
+refused 'is running' up "$archive"
+# Nothing is synced, and a program still uses the mount.
+cp -r "$repository/docs" "$archive/"
+exec 3<"$archive/docs"
+stop
+exec 3<&-
+test -z "$(findmnt -n "$archive")"
+
+OWN_PIDS=1 start
+diff -r "$repository/docs" "$archive/docs"
+cp -r "$repository/deploy" "$archive/"
+sync "$archive/deploy"
+kill -KILL "$node"
+wait $engine || true
+grep 'not connected' <(stat -f "$archive" 2>&1)
+
+start
+test "$(findmnt -n "$archive" | wc -l)" = 1
+diff -r "$repository/docs" "$archive/docs"
+diff -r "$repository/deploy" "$archive/deploy"
+cmp data/cairn/node_id first-id
+stop
