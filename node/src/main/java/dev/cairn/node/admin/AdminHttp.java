@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import com.google.protobuf.MessageOrBuilder;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
+import dev.cairn.block.Threads;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
@@ -32,6 +33,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -61,6 +64,8 @@ public final class AdminHttp implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(AdminHttp.class);
     private static final String TEXT = "text/plain; version=0.0.4; charset=utf-8";
     private static final Set<String> ORDERS_FOR_THE_SERVER = Set.of("/check", "/resize", "/fence", "/disks", "/copies", "/upgrade");
+    private static final Set<String> ORDERS_THAT_MAY_END_THE_NODE = Set.of("/stop", "/unmount", "/restart");
+    private static final Duration LAST_ANSWER_WITHIN = Duration.ofSeconds(5);
     private static final Duration FAILOVER_WITHIN = Duration.ofSeconds(25);
 
     /// Returns the answer when it is done.
@@ -71,6 +76,8 @@ public final class AdminHttp implements AutoCloseable {
     private final HttpServer listener;
     private final ManagedNode node;
     private final HttpGuard guard;
+    /// A node can end faster than it answers the order that has ended it.
+    private final Set<CompletableFuture<Void>> lastAnswers = ConcurrentHashMap.newKeySet();
 
     private AdminHttp(HttpServer listener, ManagedNode node, HttpGuard guard) {
         this.listener = listener;
@@ -115,10 +122,13 @@ public final class AdminHttp implements AutoCloseable {
 
     @Override
     public void close() {
+        Threads.await(CompletableFuture.allOf(lastAnswers.toArray(CompletableFuture[]::new)), LAST_ANSWER_WITHIN);
         listener.stop(0);
     }
 
     private void handle(HttpExchange exchange) throws IOException {
+        var sent = new CompletableFuture<Void>();
+        if (ORDERS_THAT_MAY_END_THE_NODE.contains(exchange.getRequestURI().getPath())) lastAnswers.add(sent);
         try (exchange) {
             Answer answer;
             try {
@@ -138,6 +148,9 @@ public final class AdminHttp implements AutoCloseable {
             }
             exchange.sendResponseHeaders(answer.code, body.length);
             exchange.getResponseBody().write(body);
+        } finally {
+            lastAnswers.remove(sent);
+            sent.complete(null);
         }
     }
 

@@ -49,7 +49,8 @@ final class MetricList {
         for (var found : REGISTRATION.matcher(source).results().toList()) {
             var method = found.group(1);
             var type = method.matches(".*[cC]ounter.*") ? "counter" : method.matches("[tT]imer.*") ? "histogram" : "gauge";
-            var name = found.group(2).replace('.', '_') + (type.equals("counter") ? "_total" : method.matches("[tT]ime.*") ? "_seconds" : "");
+            var name = found.group(2).replace('.', '_')
+                    + (type.equals("counter") ? "_total" : method.matches("[tT]ime.*") ? "_seconds" : "");
             var arguments = withValues(found.group(3), source.substring(0, found.start()));
             var description = DESCRIPTION.matcher(arguments);
             assertThat(description.find(Math.max(0, arguments.indexOf(".description(")))).as("a description of " + name).isTrue();
