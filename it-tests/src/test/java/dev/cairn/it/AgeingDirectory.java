@@ -10,7 +10,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.SplittableRandom;
 
-/// Runs [Ageing] on a mount, for `bench/age.py` and `bench/size.py`. A later run goes on with the files of an earlier one.
+/// Runs [Ageing] on a mount, for the production site and the benchmarks. A later run goes on with the files of an earlier one.
 public final class AgeingDirectory implements Ageing.Volume {
     private static final int FILES_PER_DIRECTORY = 1000;
 
@@ -43,6 +43,37 @@ public final class AgeingDirectory implements Ageing.Volume {
                 default -> throw new IllegalArgumentException("there is no step " + step);
             }
         }
+    }
+
+    /// Fills and ages the volume with preallocated files, of which so many bytes stay. Returns the numbers of those files.
+    public static List<Long> age(Path top, long medianBytes, long finalBytes) throws IOException {
+        var volume = new AgeingDirectory(ResidentCommands.script().toString(), Files.createDirectories(top), true);
+        var ageing = new Ageing(volume, new SplittableRandom(1), medianBytes, List.of());
+        long unlimitedBytes = volume.roomBytes;
+        ageing.age(1);
+        volume.roomBytes += finalBytes - unlimitedBytes;
+        while (volume.roomBytes < 0) {
+            ageing.delete(0.1);
+        }
+        ageing.fill();
+        return volume.files();
+    }
+
+    /// Writes files with so many bytes in all, and returns their numbers.
+    public static List<Long> populate(Path top, long medianBytes, long totalBytes) throws IOException {
+        var volume = new AgeingDirectory(TestVolume.launcher(), Files.createDirectories(top), false);
+        volume.roomBytes = totalBytes;
+        new Ageing(volume, new SplittableRandom(1), medianBytes, List.of()).fill();
+        return volume.files();
+    }
+
+    /// Returns the numbers of the files, and checks the contents of those that were written.
+    public static List<Long> check(Path top, boolean preallocated) throws IOException {
+        var volume = new AgeingDirectory(TestVolume.launcher(), top, preallocated);
+        if (!preallocated) {
+            volume.verify();
+        }
+        return volume.files();
     }
 
     private List<Long> files() throws IOException {

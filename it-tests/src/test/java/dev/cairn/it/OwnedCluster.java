@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
@@ -19,8 +20,14 @@ public final class OwnedCluster implements AutoCloseable {
 
     public final Scratch scratch = new Scratch();
     private final List<Machine> machines = new ArrayList<>();
+    private final Map<String, String> environment = new HashMap<>(SMALL_JVM);
 
     public OwnedCluster() throws IOException {}
+
+    /// The nodes that start from now on get these variables.
+    public void addToEnvironment(Map<String, String> variables) {
+        environment.putAll(variables);
+    }
 
     /// One machine, with everything that it has below one directory.
     public final class Machine {
@@ -51,10 +58,11 @@ public final class OwnedCluster implements AutoCloseable {
             if (prefix.isEmpty() && !arguments.getFirst().equals("up") && !arguments.getFirst().equals("mount")) {
                 return OnTwoMounts.cairn(scratch.dir, arguments.toArray(String[]::new));
             }
-            if (prefix.isEmpty()) {
+            // A command in this JVM passes only the heap on to its node.
+            if (prefix.isEmpty() && environment.equals(SMALL_JVM)) {
                 return TestVolume.cairn(COMMAND_WITHIN, SMALL_JVM, words);
             }
-            return TestVolume.run(COMMAND_WITHIN, SMALL_JVM,
+            return TestVolume.run(COMMAND_WITHIN, environment,
                     Stream.of(prefix, List.of(TestVolume.launcher()), arguments).flatMap(List::stream).toArray(String[]::new));
         }
 

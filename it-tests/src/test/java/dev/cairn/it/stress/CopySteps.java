@@ -15,7 +15,6 @@ import java.lang.foreign.MemorySegment;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.Comparator;
@@ -73,7 +72,7 @@ final class CopySteps {
     static void leave(Run run) throws IOException {
         makeWhole(run);
         var nodes = nodes(run);
-        int victim = run.anyNode();
+        int victim = run.random.nextInt(nodes.firstMortal(), nodes.count());
         run.note(nodes.machines.get(victim).name);
         ReadSteps.closeHeld(run);
         run.commit();
@@ -99,11 +98,11 @@ final class CopySteps {
             machine.up().orFail();
             nodes.machines.add(machine);
         } else if (way.equals("is replaced")) {
-            nodes.rebuildSecond = Instant.now().getEpochSecond();
+            nodes.rebuildSecond = nodes.now().getEpochSecond();
             machine.destroy();
             nodes.join();
         } else {
-            nodes.rebuildSecond = Instant.now().getEpochSecond();
+            nodes.rebuildSecond = nodes.now().getEpochSecond();
             var dead = largest(run, machine);
             Files.delete(Path.of(dead.getPath()));
             var started = machine.up();
@@ -117,7 +116,7 @@ final class CopySteps {
     static void replaceMachine(Run run) throws IOException {
         leave(run);
         var nodes = nodes(run);
-        nodes.rebuildSecond = Instant.now().getEpochSecond();
+        nodes.rebuildSecond = nodes.now().getEpochSecond();
         nodes.away.destroy();
         nodes.away = null;
         nodes.join();
@@ -200,8 +199,8 @@ final class CopySteps {
         return nodes(run).devices(machine).stream().max(Comparator.comparingLong(ClusterDevice::getSizeBytes)).orElseThrow();
     }
 
-    private static void replace(Run run, Machine machine, ClusterDevice device) throws IOException {
-        var disk = nodes(run).newDisk(machine, OwnedNodes.DISK_BYTES);
+    static void replace(Run run, Machine machine, ClusterDevice device) throws IOException {
+        var disk = nodes(run).newDisk(machine, nodes(run).diskBytes());
         machine.cairn("device", "replace", "--no-wait", device.getNr(), disk, machine.mount).orFail();
     }
 

@@ -12,12 +12,13 @@ import dev.cairn.proto.MapExtents;
 import dev.cairn.text.Json;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
 
 /// Three machines with disks of their own, as `cairn up --listen` and `--join` make them. One of them may be away.
-sealed class OwnedNodes extends Nodes permits ParityNode {
+sealed class OwnedNodes extends Nodes permits ParityNode, ProductionSite {
     /// Each machine has one disk of this size, and perhaps a smaller one.
     static final long DISK_BYTES = 512 << 20;
     private static final int MACHINES = 3;
@@ -28,7 +29,7 @@ sealed class OwnedNodes extends Nodes permits ParityNode {
     Machine away;
     /// The second in which a rebuild has begun that no scrub has followed yet, or 0.
     long rebuildSecond;
-    private final OwnedCluster cluster = new OwnedCluster();
+    final OwnedCluster cluster = new OwnedCluster();
     private int namesGiven;
 
     OwnedNodes() throws IOException {}
@@ -71,11 +72,30 @@ sealed class OwnedNodes extends Nodes permits ParityNode {
     @Override
     void makeVolume() throws IOException {
         var first = newMachine();
-        first.found("--device", newDisk(first, DISK_BYTES));
+        first.found(upOptions(first));
         machines.add(first);
         while (count() < MACHINES) {
             join();
         }
+    }
+
+    /// The machines from this one on may be killed.
+    int firstMortal() {
+        return 0;
+    }
+
+    long diskBytes() {
+        return DISK_BYTES;
+    }
+
+    /// Makes a new machine's disks, and returns the options of its first `cairn up`.
+    Object[] upOptions(Machine machine) throws IOException {
+        return new Object[] {"--device", newDisk(machine, diskBytes())};
+    }
+
+    /// The time on the machines.
+    Instant now() {
+        return Instant.now();
     }
 
     Machine newMachine() throws IOException {
@@ -88,7 +108,7 @@ sealed class OwnedNodes extends Nodes permits ParityNode {
 
     void join() throws IOException {
         var machine = newMachine();
-        machine.join(machines.getLast().invite(), "--device", newDisk(machine, DISK_BYTES)).orFail();
+        machine.join(machines.getLast().invite(), upOptions(machine)).orFail();
         machines.add(machine);
     }
 

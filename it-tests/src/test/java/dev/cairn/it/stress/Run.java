@@ -45,7 +45,7 @@ final class Run implements AutoCloseable {
     final SequencedMap<String, Snapshot> snapshots = new LinkedHashMap<>();
     final List<ReadSteps.Held> held = new ArrayList<>();
     final MemoryBucket bucket = new MemoryBucket();
-    /// It works on the mount of node 0. It stages by itself, and copies and releases when a step says so.
+    /// It works on the mount of node 0. It stages by itself, and copies and releases when a step says so. Null on a site.
     SteppedAgent agent;
     /// While this is true, a call that needs blocks may get ENOSPC, and offline contents cannot come back.
     boolean full;
@@ -64,6 +64,8 @@ final class Run implements AutoCloseable {
         CopySteps.makeWhole(this);
         for (var directory : Model.DIRECTORIES) Files.createDirectories(tree(0).resolve(directory));
         Files.createDirectory(side(0));
+        // A site has an agent of its own, and deletes its tier's files in the end.
+        if (nodes instanceof ProductionSite) return;
         startAgent();
         commit();
         usedBlocksWhenEmpty = dataSpace(0).getUsed();

@@ -125,7 +125,7 @@ final class SpaceSteps {
     static void deleteAll(Run run) throws IOException {
         ReadSteps.closeHeld(run);
         // Its staging files keep some blocks.
-        run.agent.stopStaging();
+        if (run.agent != null) run.agent.stopStaging();
         for (var name : List.copyOf(run.snapshots.keySet())) SnapshotSteps.delete(run, name);
         run.nodes.cairn(0, "retain", "--end", "-r", "tree").orFail();
         for (var name : run.model.files.keySet()) Files.delete(run.tree(run.anyNode()).resolve(name));

@@ -3,6 +3,7 @@ package dev.cairn.it.stress;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.stream.Stream;
 
@@ -84,42 +85,75 @@ final class Steps {
             new Kind("compact", 1, CopySteps::compact),
             new Kind("recover", 1, CopySteps::recover));
 
-    /// They cost a node's start each, so only the long form has them unasked.
+    private static final List<Kind> OF_SITE = List.of(
+            new Kind("next-hour", 12, SiteSteps::nextHour),
+            new Kind("next-day", 2, SiteSteps::nextDay),
+            new Kind("dead-disk", 1, SiteSteps::deadDisk));
+
+    private static final Set<String> NOT_ON_SITE = Set.of(
+            // The light program would get errors.
+            "fill", "overwrite-full", "preallocate", "compact", "kill", "pause", "recover",
+            // These need the stepped agent, or must know every snapshot and every copy in a tier.
+            "release", "agent-release", "verify-tier", "release-under-snapshot", "stage", "punch-offline", "waiting-readers", "status",
+            "damage", "restart-during",
+            // These need much free space.
+            "large-file", "copies", "add-or-remove-device");
+
+    /// They cost a node's start each, so a whole round has them only in the long form.
     private static final List<Kind> RESTARTS = List.of(
             new Kind("restart", 1, RestartSteps::between),
             new Kind("restart-during", 4, RestartSteps::during));
 
-    static final Kind BEGIN = new Kind("begin", 1, Run::begin);
+    static final List<Kind> BEGIN = List.of(
+            new Kind("begin", 1, Run::begin),
+            onSite("age-site", run -> SiteSteps.site(run).age()),
+            onSite("go-live", run -> SiteSteps.site(run).goLive()));
 
     static final List<Kind> END = List.of(
             new Kind("make-whole", 1, CopySteps::makeWhole),
             new Kind("compare-all", 1, ReadSteps::compareAll),
             new Kind("scrub-all", 1, ScrubSteps::findsNoDamage),
+            onSite("empty-site", SiteSteps::empty),
             new Kind("delete-all", 1, SpaceSteps::deleteAll));
 
     private Steps() {}
 
+    private static Kind onSite(String name, Action action) {
+        return new Kind(name, 1, run -> {
+            if (run.nodes instanceof ProductionSite) action.play(run);
+        });
+    }
+
     /// @param names separated by commas; a name after `-` is left out of all kinds; null: all kinds
     static List<Kind> named(String names, Nodes nodes) {
         boolean restarts = names != null || System.getProperty("cairn.long") != null;
-        var possible = all().stream().filter(kind -> nodes.isCluster() || !OF_CLUSTER.contains(kind))
-                .filter(kind -> restarts || !RESTARTS.contains(kind)).toList();
+        var possible = all().stream().filter(kind -> isPossible(kind, nodes)).filter(kind -> restarts || !RESTARTS.contains(kind)).toList();
         if (names == null) return possible;
         boolean without = names.startsWith("-");
         var named = Stream.of(names.substring(without ? 1 : 0).split(",")).map(Steps::kind).toList();
         return possible.stream().filter(kind -> named.contains(kind) != without).toList();
     }
 
-    /// A whole round on a cluster takes minutes. This one has the cluster's own kinds but the two slowest, among a few of the common ones.
-    static List<Kind> shortOnCluster() {
+    private static boolean isPossible(Kind kind, Nodes nodes) {
+        if (nodes instanceof ProductionSite) return !NOT_ON_SITE.contains(kind.name);
+        return !OF_SITE.contains(kind) && (nodes.isCluster() || !OF_CLUSTER.contains(kind));
+    }
+
+    /// A quarter of a round, with these kinds among a few of the common ones.
+    static List<Kind> shortRound(List<String> names, Nodes nodes) {
         var common = Stream.of("write", "direct-write", "mapped-write", "append", "fallocate", "read", "create", "rename", "snapshot",
-                "compare-snapshot", "release", "fill", "kept-paths").map(Steps::kind);
-        return Stream.concat(common, OF_CLUSTER.stream().filter(kind -> !List.of("compact", "recover").contains(kind.name)))
+                "compare-snapshot", "release", "fill", "kept-paths").map(Steps::kind).filter(kind -> isPossible(kind, nodes));
+        return Stream.concat(common, names.stream().map(Steps::kind))
                 .map(kind -> new Kind(kind.name, Math.ceilDiv(kind.perRound, 4), kind.action)).toList();
     }
 
+    /// The cluster's own kinds but the two slowest, which have tests of their own.
+    static List<String> quickOnCluster() {
+        return OF_CLUSTER.stream().map(Kind::name).filter(name -> !List.of("compact", "recover").contains(name)).toList();
+    }
+
     private static List<Kind> all() {
-        return Stream.of(ALL, OF_CLUSTER, RESTARTS).flatMap(List::stream).toList();
+        return Stream.of(ALL, OF_CLUSTER, OF_SITE, RESTARTS).flatMap(List::stream).toList();
     }
 
     static List<Kind> common() {

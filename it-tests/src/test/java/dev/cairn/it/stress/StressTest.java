@@ -14,16 +14,19 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Plays shuffled rounds of [Steps]. A step runs on a thread of its own, because nothing interrupts a call into a mount.
 @Tag("slow")
 @Tag("cluster")
+@Tag("split")
 class StressTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final long SEED = Long.getLong("cairn.seed", 1);
     private static final int ROUNDS = Integer.getInteger("cairn.rounds", LONG ? 30 : 1);
+    private static final String KINDS = System.getProperty("cairn.kinds");
     private static final Duration STEP_LIMIT = Duration.ofMinutes(5);
 
     private final Map<String, Long> millisByKind = new TreeMap<>();
@@ -45,18 +48,51 @@ class StressTest {
 
     @Test
     void three_machines_with_their_own_disks() throws Exception {
-        play(OwnedNodes::new);
+        play(OwnedNodes::new, Steps.quickOnCluster());
+    }
+
+    @Test
+    void a_site_in_production() throws Exception {
+        ProductionSite.assumePossible();
+        play(ProductionSite::new, List.of("next-hour", "next-day", "dead-disk", "leave", "unlink", "link", "snapshot-restore"));
+    }
+
+    @Test
+    void a_cluster_compacts_while_a_machine_dies() throws Exception {
+        playShort(OwnedNodes::new, List.of("compact"));
+    }
+
+    @Test
+    void a_cluster_is_recovered_from_its_disks() throws Exception {
+        playShort(OwnedNodes::new, List.of("recover"));
+    }
+
+    @Test
+    void a_cluster_restarts_its_nodes() throws Exception {
+        playShort(OwnedNodes::new, List.of("restart", "restart-during", "hold-open", "read-held"));
     }
 
     private void play(Callable<Nodes> layout) throws Exception {
+        play(layout, ROUNDS, nodes -> Steps.named(KINDS, nodes));
+    }
+
+    /// A whole round on a cluster takes many minutes, so it is played only when an option asks for it.
+    private void play(Callable<Nodes> layout, List<String> usualKinds) throws Exception {
+        if (LONG || KINDS != null || System.getProperty("cairn.rounds") != null) play(layout);
+        else playShort(layout, usualKinds);
+    }
+
+    private void playShort(Callable<Nodes> layout, List<String> kinds) throws Exception {
+        play(layout, 1, nodes -> Steps.shortRound(kinds, nodes));
+    }
+
+    private void play(Callable<Nodes> layout, int rounds, Function<Nodes, List<Steps.Kind>> kindsFor) throws Exception {
         assumeTrue(Posix.isRoot() && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
         var seeds = new SplittableRandom(SEED);
         try (var run = new Run(layout.call())) {
-            var names = System.getProperty("cairn.kinds");
-            boolean brief = run.nodes.isCluster() && !LONG && names == null && System.getProperty("cairn.rounds") == null;
-            var kinds = brief ? Steps.shortOnCluster() : Steps.named(names, run.nodes);
-            play(run, List.of(Steps.BEGIN), seeds);
-            for (int round = 0; round < ROUNDS; round++) play(run, Steps.shuffled(kinds, seeds), seeds);
+            var kinds = kindsFor.apply(run.nodes);
+            play(run, Steps.BEGIN, seeds);
+            for (int round = 0; round < rounds; round++) play(run, Steps.shuffled(kinds, seeds), seeds);
             play(run, Steps.END, seeds);
             System.out.printf("seed %d, %d mounts, milliseconds by kind of step: %s%n", SEED, run.nodes.count(), millisByKind);
         }
