@@ -55,6 +55,10 @@ final class JournalTuning {
         RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf(4L << 20));
         RaftServerConfigKeys.Log.setPreallocatedSize(properties, SizeInBytes.valueOf(1L << 20));
 
+        // No heartbeat passes between the chunks of an image, so each has to arrive within the shortest election timeout. Otherwise a
+        // leader that needs this follower for its majority steps down, and the transfer begins anew. This size takes 0.2 s at 10 Mbit/s.
+        RaftServerConfigKeys.Log.Appender.setSnapshotChunkSizeMax(properties, SizeInBytes.valueOf(256L << 10));
+
         // Otherwise a follower puts its leader's entries aside, and takes them for written when the next message comes. It then applies
         // what is still in their places: entries of a former leader that nobody else has. A server started from such a state (SlotPeerTest).
         RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);

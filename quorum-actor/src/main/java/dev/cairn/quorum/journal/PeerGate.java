@@ -89,7 +89,21 @@ final class PeerGate implements ServerInterceptor {
                     close(Status.OK, new Metadata());
                 }
                 case AppendEntriesRequestProto append -> append(append, ratis);
+                case InstallSnapshotRequestProto image -> install(image, ratis);
                 default -> ratis.onMessage(request);
+            }
+        }
+
+        private void install(InstallSnapshotRequestProto request, Listener<Q> ratis) {
+            try {
+                // A former leader's late request must not end the present one's transfer.
+                if (request.getSnapshotChunk().getRequestIndex() == 0 && request.getLeaderTerm() >= peer.term()) {
+                    peer.files.deleteUnfinishedImages();
+                }
+                ratis.onMessage(typed(request));
+            } catch (IOException e) {
+                peer.fail(e);
+                refuse();
             }
         }
 

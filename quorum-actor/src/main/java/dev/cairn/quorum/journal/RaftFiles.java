@@ -101,6 +101,11 @@ record RaftFiles(Path group) {
                 else Files.move(former, group.resolve("sm"));
             }
         }
+        deleteUnfinishedImages();
+    }
+
+    /// Ratis receives each image into a new directory, and leaves that behind when the transfer breaks.
+    void deleteUnfinishedImages() throws IOException {
         FileTree.delete(group.resolve("tmp"));
     }
 

@@ -24,6 +24,7 @@ import java.util.List;
 import java.util.OptionalInt;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
@@ -108,6 +109,29 @@ class RatisJournalTest {
         assertThat(SnapshotFile.list(images).getLast().path().toFile().length() >> 20).isEqualTo(20);
         start(2);
         await().atMost(Duration.ofSeconds(60)).until(() -> slots[2].state().image().equals(slots[0].state().image()));
+    }
+
+    @Test
+    void a_bare_majority_commits_after_a_large_image_has_crossed_a_slow_link_that_breaks() throws Exception {
+        start(0, 1, 2);
+        long epoch = claim(slots[2]).getEpoch();
+        stop(2);
+        submit(slots[0], append(epoch, 1, 1, 10));
+        for (int part = 0; part < 20; part++) submit(slots[0], snapshot(1, part, 20, 1 << 20));
+        var sender = RaftFiles.of(directory(0), Journals.FSID).group();
+        await("the log's start is purged").atMost(Duration.ofSeconds(60))
+                .until(() -> FileTree.names(sender.resolve("current"), Pattern.compile("log_0-.*")).isEmpty());
+        stop(1);
+
+        // Slot 2 listens at another port, and the link takes the one that the others know.
+        var hidden = new QuorumSlot(2, "127.0.0.1", TestPorts.reserve());
+        var own = SlotTable.of(List.of(table.all().get(0), table.all().get(1), hidden));
+        slots[2] = Journal.open(new Journal.Settings(directory(2), Journals.FSID, 2, own, Duration.ofSeconds(10), new MemoryLabels(own)));
+        try (var link = new SlowLink(table.all().get(2).journalPort(), hidden.journalPort(), 4 << 20, 2 << 20)) {
+            await().atMost(Duration.ofSeconds(90)).ignoreExceptions().until(() -> claim(slots[0]).getHighestSequenceNr() == 1);
+            assertThat(link.hasBroken()).isTrue();
+        }
+        assertThat(Journals.bytesIn(RaftFiles.of(directory(2), Journals.FSID).group().resolve("tmp"))).as("unfinished images").isZero();
     }
 
     @Test
