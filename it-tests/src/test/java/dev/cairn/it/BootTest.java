@@ -44,6 +44,11 @@ class BootTest {
     }
 
     @Test
+    void the_mail_about_a_failed_start_is_delivered() throws IOException {
+        run("failed-start.sh");
+    }
+
+    @Test
     void disks_are_found_under_other_names() throws IOException {
         run("renamed-disks.sh");
     }

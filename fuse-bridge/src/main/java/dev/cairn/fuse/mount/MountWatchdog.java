@@ -2,6 +2,7 @@ package dev.cairn.fuse.mount;
 
 import dev.cairn.block.Worker;
 import dev.cairn.linux.ChildProcess;
+import dev.cairn.linux.SystemdScope;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -28,10 +29,10 @@ final class MountWatchdog implements AutoCloseable {
             watch='while sleep 1 && [ -e status ]; do
                 if grep -qE "^(State:.Z|CoreDumping:.1)" status; then echo 1; exit; fi
             done'
-            scope="systemd-run --scope --quiet --collect --no-ask-password --description=$0 --property=DefaultDependencies=no"
+            scope="%s --description=$0"
             if [ -w /run/systemd/system ] && timeout -s KILL 5 $scope true; then exec $scope sh -c "$watch" "$0"; fi
             eval "$watch"
-            """;
+            """.formatted(SystemdScope.RUN);
 
     private final int abortFd;
     private final Worker supervisor = new Worker("mount-watchdog", RESPAWN_INTERVAL, this::respawn);

@@ -2,6 +2,7 @@ package dev.cairn.node.notify;
 
 import dev.cairn.linux.ChildProcess;
 import dev.cairn.linux.ProcFiles;
+import dev.cairn.linux.SystemdScope;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.config.NotifyTarget;
 import java.io.IOException;
@@ -50,6 +51,8 @@ record Notification(String subject, String body) {
             TrustedPath.require(Path.of(to.text()));
         }
         var command = to.isProgram() ? List.of(to.text(), subject) : List.of("sendmail", "-i", to.text());
-        ChildProcess.run(command, System.getenv(), to.isProgram() ? body : asMail(to), within).orThrow(command.getFirst());
+        // Most mailers deliver in a background child, which has to outlive a node whose start has failed.
+        ChildProcess.run(SystemdScope.around(command), System.getenv(), to.isProgram() ? body : asMail(to), within)
+                .orThrow(command.getFirst());
     }
 }

@@ -21,6 +21,8 @@ import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /// The target is a script that appends to a file.
 class NotifierTest {
@@ -103,6 +105,13 @@ class NotifierTest {
     void a_hanging_program_is_killed() {
         assertThatThrownBy(() -> Notification.of("test", List.of()).send(program("exec sleep 600"), Duration.ofMillis(50)))
                 .hasMessageContaining("has not ended in time");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"on, root", "Yes, root", "true, root", "1, root", "OFF,", "no,", "false,", "0,", "none,", "on@example.org, on@example.org"})
+    void the_word_of_a_switch_is_no_address(String word, String address) {
+        var values = ConfigFactory.parseMap(Map.of("state", dir.toString(), "volume.owned", true, "notify", word));
+        assertThat(NodeConfig.of(values, setting -> setting.key).notifyTarget().map(NotifyTarget::text).orElse(null)).isEqualTo(address);
     }
 
     @Test
