@@ -10,6 +10,7 @@ import java.nio.file.Path;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.UUID;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -26,6 +27,7 @@ public final class Disk implements AutoCloseable {
     public static final int STREAM_READ_BYTES = 256 << 10;
     private static final Logger LOG = LoggerFactory.getLogger(Disk.class);
     private static final long UNREADABLE = -1;
+    private static final int BOOT_AREA_BYTES = 8 << 10;
 
     private final LocalDevice file;
     private final long fsid;
@@ -105,7 +107,7 @@ public final class Disk implements AutoCloseable {
         return Optional.of(part());
     }
 
-    /// Says which disk of the volume this is. One sound copy of the label is enough, whatever else the disk holds.
+    /// Says which disk of the volume this is. One sound copy of the label is enough, unless the disk has a foreign signature.
     public Part part() throws DeviceException {
         var label = readLabel();
         if (label.fsid() != fsid || !label.owned()) {
@@ -116,6 +118,11 @@ public final class Disk implements AutoCloseable {
                     .formatted(file.name(), file.bytes(), label.data().bytes()));
         }
         return label.data();
+    }
+
+    /// Whether the label at its start names this disk, whatever else the disk carries.
+    public boolean hasLabelOf(UUID uuid) throws DeviceException {
+        return !hasLostLabel() && LabelArea.read(file).data().uuid().equals(uuid);
     }
 
     /// Whether no label at the disk's start can be read.
@@ -135,13 +142,14 @@ public final class Disk implements AutoCloseable {
                     + "disk still has its data, stop the node, and rebuild the label with 'cairn recover --state STATE DISK...'");
         }
         if (far.isEmpty()) {
+            Signatures.requireNoneBesideLabel(file, "the disk then comes back, and its copies are verified");
             return LabelArea.read(file);
         }
         requireNotReformatted();
         return far.get();
     }
 
-    /// For a disk without a label at its start. Most programs that format a disk leave its end as it was.
+    /// For a disk without a label at its start. Some programs that format a disk leave its end as it was.
     public void requireNotReformatted() throws DeviceException {
         var foreign = Signatures.findBesideLabel(file);
         if (foreign.isEmpty()) {
@@ -150,6 +158,20 @@ public final class Disk implements AutoCloseable {
         if (foreign.isPresent()) {
             throw new DeviceException(("%s: carries %s in the place of a Cairn label, and is left alone. If it was formatted by mistake, "
                     + "clear that with wipefs -a").formatted(file.name(), foreign.get()));
+        }
+    }
+
+    /// Changes when another program has written to the disk's first sectors. Cairn never writes there, partitioners and formatters do,
+    /// and wipefs erases only their magic numbers. The result is 0 for zeros, and empty for a bad sector.
+    public OptionalInt bootAreaChecksum() {
+        var area = Arena.ofAuto().allocate(BOOT_AREA_BYTES, DeviceLabel.DATA_BLOCK_BYTES);
+        int ofZeros = Crc.of(area.asByteBuffer());
+        try {
+            file.readUncached(0, area);
+            return OptionalInt.of(Crc.of(area.asByteBuffer()) ^ ofZeros);
+        } catch (DeviceException e) {
+            LOG.warn("a disk's first sectors cannot be read: {}", e.getMessage());
+            return OptionalInt.empty();
         }
     }
 

@@ -10,7 +10,7 @@ import org.slf4j.LoggerFactory;
 
 /// The first 256 KiB of each device, where its label is written twice.
 ///
-///          0  nothing of Cairn's: boot loaders and partition tables may have it
+///          0  nothing of Cairn's: a foreign signature here keeps the device out ([Signatures])
 ///     64 KiB  label, place 0: 4 KiB
 ///     68 KiB  [LabelNote#JOURNAL_ANCHOR]
 ///     72 KiB  [LabelNote#GENERATION]

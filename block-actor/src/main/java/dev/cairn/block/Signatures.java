@@ -102,6 +102,14 @@ final class Signatures {
         return find(head);
     }
 
+    /// Partitioners and some formatters spare the labels, so a sound label does not prove that the device is still Cairn's.
+    static void requireNoneBesideLabel(LocalDevice file, String afterWipefs) throws DeviceException {
+        var foreign = findBesideLabel(file);
+        if (foreign.isPresent())
+            throw new DeviceException("%s: carries %s beside its Cairn label, and is left alone. If that was a mistake, clear it with wipefs -a; %s"
+                    .formatted(file.name(), foreign.get(), afterWipefs));
+    }
+
     /// @param head the first 256 KiB, zeros where the device is shorter
     static Optional<String> find(MemorySegment head) {
         for (var signature : KNOWN)

@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceLabel.Part;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.linux.Libc;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 
 /// The two devices of one volume, open, locked for this process, and known to belong together.
@@ -67,6 +68,9 @@ public final class VolumeDevices extends VolumeLabels implements AutoCloseable {
         checkSize(meta, label.metadata());
         checkSize(data, label.data());
         if (lost.isPresent()) lost.get().require(proof);
+        if (mode != LocalDevice.Mode.READ_ONLY) {
+            for (var device : List.of(meta, data)) Signatures.requireNoneBesideLabel(device, "then mount, and run 'cairn scrub start DIR'");
+        }
         meta.limit(label.metadata().blocks());
         data.limit(label.data().blocks());
         var claim = Optional.<DeviceClaim>empty();

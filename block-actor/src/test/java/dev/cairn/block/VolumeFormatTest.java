@@ -282,6 +282,14 @@ class VolumeFormatTest {
     }
 
     @Test
+    void a_pair_with_a_partition_table_beside_its_label_is_only_read() throws IOException {
+        format();
+        TestFiles.put(data, 512, "EFI PART".getBytes(StandardCharsets.UTF_8));
+        assertThatThrownBy(() -> VolumeDevices.open(meta, data)).hasMessageContainingAll(data.toString(), "GPT", "wipefs -a");
+        VolumeDevices.open(meta, data, LocalDevice.Mode.READ_ONLY).close();
+    }
+
+    @Test
     void one_damaged_copy_is_mended_at_open() throws IOException {
         format();
         TestFiles.put(meta, LabelArea.placeAt(1) + 50, "damage".getBytes(StandardCharsets.UTF_8));

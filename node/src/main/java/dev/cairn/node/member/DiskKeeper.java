@@ -20,6 +20,7 @@ import dev.cairn.block.Worker;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.JournalPoint;
+import dev.cairn.proto.Member;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeDevice.Medium;
 import dev.cairn.quorum.journal.JournalArea;
@@ -30,6 +31,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
@@ -54,6 +56,8 @@ final class DiskKeeper {
     /// A disk that has failed rests for so long, and twice as long each further time.
     private static final Duration REST_MIN = Duration.ofSeconds(5);
     private static final Duration REST_MAX = Duration.ofMinutes(5);
+    /// Stands for a boot area that was seen to change. Zeros there, as after `sgdisk --zap-all`, do not make the copies sound again.
+    private static final int OVERWRITTEN = -1;
 
     /// What all disks of the node have in common.
     ///
@@ -87,6 +91,8 @@ final class DiskKeeper {
         private volatile long farLabelByte;
         /// The label or the stamp is only at the disk's end.
         private volatile boolean startIsLost;
+        /// The [Disk#bootAreaChecksum] at the opening. Empty once a read has failed, because each further one could stall the disk.
+        private OptionalInt bootArea = OptionalInt.empty();
         /// The label has at least this format.
         private int format = Formats.V4;
         /// Guarded by the keeper.
@@ -126,6 +132,8 @@ final class DiskKeeper {
     private volatile Path path;
     /// The search passes over a clone, which may be somebody's backup.
     private volatile String serial;
+    /// The [Disk#bootAreaChecksum] with which the server has last admitted the disk. With any other, the copies have to be verified.
+    private volatile int admittedBootArea;
     private final Surroundings node;
     private final Worker worker;
     private Duration rest = REST_MIN;
@@ -141,10 +149,11 @@ final class DiskKeeper {
     /// Guarded by this.
     private boolean gateShut;
 
-    DiskKeeper(UUID uuid, Path path, String serial, Surroundings node, ActorSystem<?> system) {
-        this.uuid = uuid;
+    DiskKeeper(Member.Disk recorded, Path path, Surroundings node, ActorSystem<?> system) {
+        uuid = MemberFile.uuid(recorded);
         this.path = path;
-        this.serial = serial;
+        serial = recorded.getSerial();
+        admittedBootArea = recorded.getBootAreaChecksum();
         this.node = node;
         gate = DeviceGate.start(system, new ReopenedDevice(path.toString(), () -> opening));
         gate.requireMap(DeviceCall.ANY_MAP);
@@ -200,6 +209,10 @@ final class DiskKeeper {
         activity = DiskActivity.of(at);
         var disk = Disk.open(at, node.fsid);
         try {
+            var bootArea = disk.bootAreaChecksum();
+            if (bootArea.orElse(admittedBootArea) != admittedBootArea && disk.hasLabelOf(uuid)) {
+                admittedBootArea = OVERWRITTEN;
+            }
             var part = Optional.of(disk.part()).filter(found -> found.uuid().equals(uuid))
                     .orElseThrow(() -> new DeviceException("%s: is not disk %s, which this node had there".formatted(at, uuid)));
             boolean labelLost = disk.hasLostLabel();
@@ -212,10 +225,12 @@ final class DiskKeeper {
             open.generation = stamp.generation();
             open.startIsLost = labelLost || disk.generation() != stamp.generation();
             open.mark = readMark(disk);
+            open.bootArea = bootArea;
             stamp.point().ifPresent(disk::stampWith);
+            boolean overwritten = labelLost || admittedBootArea == OVERWRITTEN;
             // Reading a replica takes a hard disk seconds, and a stamp is enough to refuse.
             open.points = points(open, stamp.point().filter(point -> point.getSource() == JournalPoint.Source.STAMP).isEmpty()).stream()
-                    .map(point -> labelLost ? point.toBuilder().setLabelLost(true).build() : point).toList();
+                    .map(point -> overwritten ? point.toBuilder().setLabelLost(true).build() : point).toList();
             acceptsFarLabel = false;
             synchronized (this) {
                 gateShut = false;
@@ -267,6 +282,7 @@ final class DiskKeeper {
             }
             probing = new DeviceHealth.Ongoing(open.path + ": a probe", System.nanoTime());
             try {
+                admittedBootArea = open.bootArea.orElse(admittedBootArea);
                 if (open.startIsLost) {
                     open.disk.restoreFromFarLabel();
                     open.startIsLost = false;
@@ -278,6 +294,7 @@ final class DiskKeeper {
                 long wanted = Math.max(open.wantedGeneration, open.generation);
                 boolean due = System.nanoTime() - probedNanos > PROBE_EVERY.toNanos();
                 if (wanted > open.generation || due) {
+                    requireSameBootArea(open);
                     open.disk.advanceGeneration(open.generation, wanted);
                     open.generation = wanted;
                 }
@@ -291,6 +308,20 @@ final class DiskKeeper {
             probing = null;
             worker.pause(LOOK_AGAIN);
         }
+    }
+
+    /// A partitioner can write to a disk that is open. The next opening finds out what it has left there.
+    private void requireSameBootArea(Opening open) throws DeviceException {
+        var now = open.bootArea.isPresent() ? open.disk.bootAreaChecksum() : open.bootArea;
+        if (now.isPresent() && !now.equals(open.bootArea)) {
+            admittedBootArea = OVERWRITTEN;
+            throw new DeviceException(open.path + ": another program has written to its first sectors");
+        }
+        open.bootArea = now;
+    }
+
+    int admittedBootArea() {
+        return admittedBootArea;
     }
 
     /// Within one history the stamp needs no flush of its own: no write counts before the disk's next flush.

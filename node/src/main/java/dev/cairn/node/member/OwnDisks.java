@@ -114,7 +114,7 @@ public final class OwnDisks implements AutoCloseable {
     private DiskKeeper keep(Member.Disk disk) {
         var uuid = MemberFile.uuid(disk);
         var path = DiskSearch.locate(file.path(disk), uuid, disk.getSerial());
-        var keeper = new DiskKeeper(uuid, path, disk.getSerial(), surroundings, system);
+        var keeper = new DiskKeeper(disk, path, surroundings, system);
         keepers.put(key(disk), keeper);
         onGate.accept(keeper.gate);
         keeper.start();
@@ -171,7 +171,7 @@ public final class OwnDisks implements AutoCloseable {
 
     private void compareIfDue() throws IOException {
         boolean due = !compared || member.getReplacedDevicesCount() > 0 || member.getDisksList().stream()
-                .anyMatch(disk -> !disk.getAdded() || !listed.contains(key(disk)) || !withPresentPath(disk).equals(disk));
+                .anyMatch(disk -> !disk.getAdded() || !listed.contains(key(disk)) || !asItIsNow(disk).equals(disk));
         try {
             if (due) {
                 boolean admitted = keepers.values().stream().map(DiskKeeper::opening).allMatch(open -> open == null || open.isAdmitted());
@@ -188,10 +188,11 @@ public final class OwnDisks implements AutoCloseable {
         }
     }
 
-    private Member.Disk withPresentPath(Member.Disk disk) {
-        return Optional.ofNullable(keepers.get(key(disk))).map(DiskKeeper::opening)
-                .map(open -> file.entry(MemberFile.uuid(disk), open.path).setSerial(open.serial).setAdded(disk.getAdded()).build())
-                .orElse(disk);
+    private Member.Disk asItIsNow(Member.Disk disk) {
+        var keeper = keepers.get(key(disk));
+        return keeper == null ? disk : Optional.ofNullable(keeper.opening())
+                .map(open -> file.entry(MemberFile.uuid(disk), open.path).setSerial(open.serial).setAdded(disk.getAdded()))
+                .orElse(disk.toBuilder()).setBootAreaChecksum(keeper.admittedBootArea()).build();
     }
 
     /// Brings the member's file and the chunk map into agreement. Each step can be repeated.
@@ -206,7 +207,7 @@ public final class OwnDisks implements AutoCloseable {
         var next = member.toBuilder().clearDisks().clearReplacedDevices();
         for (var disk : member.getDisksList()) {
             if (!hasLeft(disk, devices.get(key(disk)))) {
-                next.addDisks(withPresentPath(disk).toBuilder().setAdded(devices.containsKey(key(disk))));
+                next.addDisks(asItIsNow(disk).toBuilder().setAdded(devices.containsKey(key(disk))));
             }
         }
         devices.values().stream().filter(device -> member.getReplacedDevicesList().contains(device.getNr()) && Availability.isOut(device)

@@ -28,6 +28,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 @Tag("slow")
@@ -49,8 +50,12 @@ class DiskKeeperTest {
         }
         var state = new StateDirectory(Files.createDirectory(dir.resolve("state")));
         new Founding(state).create(new QuorumSlot(0, "127.0.0.1", 12345), List.of(disk), OptionalLong.empty(), false);
-        var member = new MemberFile(state).read();
-        keeper = new DiskKeeper(MemberFile.uuid(member.getDisks(0)), disk, "",
+        keep(0);
+    }
+
+    private void keep(int bootAreaChecksum) throws IOException {
+        var member = new MemberFile(new StateDirectory(dir.resolve("state"))).read();
+        keeper = new DiskKeeper(member.getDisks(0).toBuilder().setBootAreaChecksum(bootAreaChecksum).build(), dir.resolve("disk"),
                 new DiskKeeper.Surroundings(member.getFsid(), Optional.empty(), otherPaths::join, Optional::empty, () -> {}), system);
     }
 
@@ -133,6 +138,59 @@ class DiskKeeperTest {
         storeGeneration();
         assertThat(keeper.failure().orElseThrow()).contains("emptied, or reverted");
         assertThat(labelArea()).isEqualTo(image);
+    }
+
+    private void restart() throws IOException {
+        otherPaths.complete(List.of());
+        keeper.close();
+        keeper.awaitClosed(PATIENCE);
+        keep(keeper.admittedBootArea());
+        keeper.start();
+        keeper.tried.join();
+    }
+
+    private boolean asksForVerification() {
+        return keeper.points(false).getFirst().getLabelLost();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"512, EFI PART, GPT", "4086, SWAPSPACE2, swap", "0, XFSB, XFS", "512, LABELONE, LVM2"})
+    void a_formatted_disk_stays_out_and_is_verified_even_if_no_trace_remains(int at, String magic, String name) throws IOException {
+        overwrite(at, magic.getBytes(StandardCharsets.US_ASCII));
+        otherPaths.complete(List.of());
+        keeper.start();
+        keeper.tried.join();
+        assertThat(keeper.report(VolumeDevice.getDefaultInstance())).isEmpty();
+        assertThat(keeper.failure().orElseThrow()).contains(name, "wipefs -a");
+        overwrite(at, new byte[magic.length()]);
+        restart();
+        assertThat(asksForVerification()).isTrue();
+    }
+
+    @Test
+    void what_wipefs_has_left_on_the_disk_of_a_stopped_node_leads_to_one_verification() throws IOException {
+        overwrite(1024, "the entry of a partition".getBytes(StandardCharsets.US_ASCII));
+        keeper.start();
+        keeper.tried.join();
+        assertThat(asksForVerification()).isTrue();
+        storeGeneration();
+        restart();
+        assertThat(asksForVerification()).isFalse();
+    }
+
+    @Test
+    void a_disk_that_is_partitioned_under_its_node_goes_out() throws IOException {
+        otherPaths.complete(List.of());
+        keeper.start();
+        keeper.tried.join();
+        assertThat(asksForVerification()).isFalse();
+        storeGeneration();
+        overwrite(512, "EFI PART".getBytes(StandardCharsets.US_ASCII));
+        var partitioned = labelArea();
+        storeGeneration();
+        keeper.reopen(PATIENCE);
+        assertThat(keeper.failure().orElseThrow()).contains("GPT");
+        assertThat(labelArea()).isEqualTo(partitioned);
     }
 
     @Test
