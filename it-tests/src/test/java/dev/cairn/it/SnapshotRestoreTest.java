@@ -73,6 +73,11 @@ class SnapshotRestoreTest extends OnTwoMounts {
     }
 
     @Test
+    void an_undo_leaves_later_work_alone_and_names_it() throws IOException {
+        play("later_work", 0);
+    }
+
+    @Test
     void a_killed_restore_can_be_run_again() throws IOException {
         play("killed", 0);
     }

@@ -236,9 +236,13 @@ class TierYesterdayTest {
                 assertThat(cairn(replace).err()).contains("open for writing");
                 writer.write("uncopied");
             }
-            assertThat(cairn(replace).orFail().out()).contains("to undo");
+            var undo = cairn(replace).orFail().out().replaceFirst("(?s).*to undo +'[^']*cairn (snapshot [^']*)'.*", "$1");
             assertThat(sh("ls -A prev; cat .snapshots/*/prev/f")).isEqualTo("f\nuncopied");
             assertThat(sh("cat prev/f")).as("from before the rename").isEqualTo("cur/f\n");
+            assertThat(cairn(undo + " --dry-run").orFail().out()).contains("replace 1");
+            sh("echo later > prev/f");
+            assertThat(cairn(undo).err()).contains("prev/f has changed since");
+            assertThat(sh("cat prev/f")).isEqualTo("later\n");
         }
     }
 

@@ -116,11 +116,11 @@ def history():
         compare_diff([a], saved[a], present)
         cairn('snapshot', 'restore', '--dry-run', '--delete', a, 't')
         same(walk(mount), present)
-        undo = json.loads(cairn('snapshot', 'restore', '--json', '--delete', a, 't'))['undo_snapshot']
+        undo = json.loads(cairn('snapshot', 'restore', '--json', '--delete', a, 't'))
         same_tree(walk(other), saved[a])
         assert 'nothing to restore' in cairn('snapshot', 'restore', '--delete', a, 't')
-        if round % 2:
-            cairn('snapshot', 'restore', '--delete', undo, 't')
+        if round % 3:
+            cairn(*(['snapshot', 'restore', '--delete', undo['undo_snapshot'], 't'] if round == 1 else undo['undo_arguments']))
             same_tree(walk(other), present)
 
 
@@ -183,6 +183,42 @@ def refusals():
 
 def undo(said, **how):
     return cairn(*shlex.split(re.search("to undo +'.*cairn (snapshot .*)'", said)[1]), **how)
+
+
+def later_work():
+    def files():
+        return {path[2:]: open(f'{other}/{path}').read().strip() for path in walk(other) if os.path.isfile(f'{other}/{path}')}
+
+    for options in [], ['--delete']:
+        sh("""rm -rf t; mkdir -p t/{gone,used,shared}; cd t
+              echo good | tee thesis obsolete renamed spoilt mended locked db gone/f used/f >shared/f""")
+        cairn('snapshot', 'create', 'good', mount)
+        sh('cd t; rm -r gone used; echo junk | tee spoilt mended locked db >extra')
+        said = cairn('snapshot', 'restore', *options, 'good', 't')
+        sh('cd t; echo later | tee thesis mended scan used/scan >db-wal; rm -f obsolete extra; mv renamed better; chmod 700 shared locked')
+        named = re.findall(f'(?m)^keep +{mount}/t/(.*)\t', undo(said))
+        later = ['thesis', 'mended', 'scan', 'used/scan', 'db-wal']
+        same(files(), dict.fromkeys(later, 'later') | dict.fromkeys(['better', 'locked', 'db', 'shared/f'], 'good')
+             | dict.fromkeys(['spoilt', 'extra'] if options else ['spoilt'], 'junk'))
+        same(sorted(named), sorted(later + ['obsolete', 'renamed', 'better', 'shared', 'locked', 'db'] + ([] if options else ['extra'])))
+        same((os.stat('t/shared').st_mode, os.path.exists('t/gone')), (0o40700, False))
+        assert 'nothing to restore' in undo(said)
+        cairn('snapshot', 'delete', 'good', mount)
+        assert 'snapshot good is gone' in undo(said, code=1)
+
+    sh('rm -r t; mkdir -p t/{photos,d}; echo good | tee t/{photos/a,letter,d/one} >t/d/two')
+    cairn('snapshot', 'create', 'good', mount)
+    sh('cd t; mv photos pictures; mv letter note; rm -r d')
+    first = cairn('snapshot', 'restore', 'good', 't/d/one')
+    cairn('snapshot', 'restore', 'good', 't/d/two')
+    undo(first)
+    said = cairn('snapshot', 'restore', '--delete', 'good', 't')
+    sh('echo later | tee t/photos/b >t/note')
+    restored = files()
+    said = undo(said)
+    same(files(), {'pictures/a': 'good', 'pictures/b': 'later', 'letter': 'good', 'note': 'later', 'd/two': 'good'})
+    undo(said)
+    same(files(), restored)
 
 
 def team():

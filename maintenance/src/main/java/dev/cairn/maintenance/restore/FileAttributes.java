@@ -79,7 +79,11 @@ final class FileAttributes {
 
     /// Whether [#apply] would change something. The access time does not count.
     boolean differ(HeldFile saved, HeldFile live) throws IOException {
-        return !live.status().mtime().equals(saved.status().mtime()) || !of(live).equals(wanted(saved, live));
+        return !live.status().mtime().equals(saved.status().mtime()) || !has(live, wanted(saved, live));
+    }
+
+    boolean has(HeldFile file, Values values) throws IOException {
+        return of(file).equals(values);
     }
 
     /// Whether [#apply] may let somebody into a directory who is kept out now. Any change of its ACL counts as that.

@@ -16,6 +16,7 @@ import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.NullMarked;
 
@@ -78,13 +79,33 @@ final class FileContents {
         return (stat.getOnlineBlocks() + stat.getOfflineBlocks()) * Sizes.BLOCK_BYTES;
     }
 
+    static boolean isSameInode(HeldFile saved, HeldFile live) {
+        return SnapshotNodes.ino(saved.status().ino()) == live.status().ino();
+    }
+
+    static boolean isUntouched(HeldFile saved, HeldFile live) {
+        var then = saved.status();
+        var now = live.status();
+        return isSameInode(saved, live) && then.ctime().equals(now.ctime()) && then.mtime().equals(now.mtime())
+                && then.bytes() == now.bytes();
+    }
+
+    /// For two files of any one type. A symbolic link can be read only by its name.
+    static boolean areEqual(HeldFile saved, Path savedName, HeldFile live, Path liveName) throws IOException {
+        return switch (saved.status().type()) {
+            case HeldFile.REGULAR -> areEqual(saved, live);
+            case HeldFile.SYMLINK -> isSameInode(saved, live) || Files.readSymbolicLink(savedName).equals(Files.readSymbolicLink(liveName));
+            default -> saved.status().rdev() == live.status().rdev();
+        };
+    }
+
     /// The data_version of an inode answers without a read, and so without a recall. Otherwise size and time prove nothing, but only
     /// files that agree in them are worth a comparison: an earlier restore has made those.
     static boolean areEqual(HeldFile saved, HeldFile live) throws IOException {
         if (saved.status().bytes() != live.status().bytes() || !Files.isReadable(live.path())) {
             return false;
         }
-        if (SnapshotNodes.ino(saved.status().ino()) == live.status().ino()) {
+        if (isSameInode(saved, live)) {
             return statMore(saved).getDataVersion() == statMore(live).getDataVersion();
         }
         return saved.status().mtime().equals(live.status().mtime())

@@ -84,7 +84,7 @@ final class MovedFiles {
         return hasOneName(live);
     }
 
-    private boolean isClaimed(HeldFile live) {
+    boolean isClaimed(HeldFile live) {
         return Arrays.equals(byIno.get(Keys.inode(live.status().ino())), CLAIMED);
     }
 
@@ -108,7 +108,8 @@ final class MovedFiles {
                 return;
             }
             long id = plan.live.put(dir.status().ino(), name, live);
-            if (saved == null && plan.attributes.mayUnlink(dir, live) && (!live.isDirectory() || plan.attributes.mayWrite(live))) {
+            if (saved == null && plan.attributes.mayUnlink(dir, live) && (!live.isDirectory() || plan.attributes.mayWrite(live))
+                    && (plan.undo == null || plan.undo.isOriginal(dir.status().ino(), name, live))) {
                 byIno.put(Keys.inode(id), MOVABLE);
             }
             if (live.isDirectory()) {
@@ -119,7 +120,7 @@ final class MovedFiles {
         }
     }
 
-    private static boolean hasOneName(HeldFile file) {
+    static boolean hasOneName(HeldFile file) {
         return file.isDirectory() || file.status().links() == 1;
     }
 }

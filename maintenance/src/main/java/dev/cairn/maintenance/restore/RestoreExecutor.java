@@ -309,7 +309,7 @@ public final class RestoreExecutor {
         }
         long id = step.getIno() != 0 ? step.getIno() : -step.getSavedIno();
         try (var saved = saved(step); var dir = plan.live.open(id)) {
-            if (plan.scope.deletes()) {
+            if (plan.scope.deletes() && plan.undo == null) {
                 EntryNames.forEach(dir, name -> {
                     if (!isLeftAlone(id, name) && Files.notExists(saved.path().resolve(name), LinkOption.NOFOLLOW_LINKS)) {
                         listener.failed(RestorePlan.path(step).resolve(name), "it stays, because the plan did not name it for deletion");

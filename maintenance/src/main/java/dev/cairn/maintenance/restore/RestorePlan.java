@@ -9,12 +9,15 @@ import dev.cairn.text.Reason;
 import dev.cairn.transaction.items.Key;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
 
 /// All steps of one restore, in a scratch file. The dry run prints them, and the restore carries them out.
 @NullMarked
@@ -22,7 +25,23 @@ public final class RestorePlan implements AutoCloseable {
     /// @param snapshot      the snapshot's root
     /// @param names         lead from both roots to what is restored
     /// @param allowsMissing the snapshot need not have the path
-    public record Scope(Path snapshot, Path root, List<Path> names, boolean deletes, boolean allowsMissing) {}
+    /// @param undone        the earlier restore to whose changes this one is limited
+    public record Scope(Path snapshot, Path root, List<Path> names, boolean deletes, boolean allowsMissing, @Nullable Scope undone) {
+        public Scope(Path snapshot, Path root, List<Path> names, boolean deletes, boolean allowsMissing) {
+            this(snapshot, root, names, deletes, allowsMissing, null);
+        }
+
+        /// What takes this restore back, together with the missing directories that it has made above its path.
+        ///
+        /// @param before the root of the snapshot that this restore has made first
+        public Scope undo(Path before) {
+            int depth = 0;
+            for (var dir = before; depth < names.size() && Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS); depth++) {
+                dir = dir.resolve(names.get(depth));
+            }
+            return new Scope(before, root, names.subList(0, depth), true, true, this);
+        }
+    }
 
     /// In the order of execution. EMPTIED deletes the directories from which TREE has moved something back. The logs of databases come
     /// after FILES, so that they can stay if their database does.
@@ -34,6 +53,7 @@ public final class RestorePlan implements AutoCloseable {
     final HardLinks links;
     final FileAttributes attributes;
     final Supplier<SortedStore> scratch;
+    final @Nullable UndoRule undo;
     boolean knowsWriters = true;
     boolean leavesPath;
     private final SortedStore steps;
@@ -48,6 +68,7 @@ public final class RestorePlan implements AutoCloseable {
         links = new HardLinks(scratch, live);
         attributes = new FileAttributes(saved.root);
         steps = scratch.get();
+        undo = scope.undone == null ? null : new UndoRule(this, scope.undone);
     }
 
     void add(Phase phase, RestoreStep.Builder step) {
@@ -125,5 +146,8 @@ public final class RestorePlan implements AutoCloseable {
     public void close() {
         saved.close();
         live.close();
+        if (undo != null) {
+            undo.close();
+        }
     }
 }

@@ -1,5 +1,8 @@
 package dev.cairn.maintenance.restore;
 
+import static dev.cairn.maintenance.restore.FileContents.isSameInode;
+import static dev.cairn.maintenance.restore.FileContents.isUntouched;
+
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Credentials;
 import dev.cairn.filesystem.Keys;
@@ -12,7 +15,6 @@ import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.FindWriters;
 import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.RestoreStep.Action;
-import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.items.Key;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -104,6 +106,11 @@ public final class RestorePlanner {
 
     private void moveOut(Path now, Path parent, Path name) throws IOException {
         var root = plan.scope.root();
+        try (var live = plan.live.find(root.relativize(now))) {
+            if (plan.undo != null && !plan.undo.isOriginal(plan.live.of(live.status().ino()).dir(), now.getFileName(), live)) {
+                return;
+            }
+        }
         try (var savedDir = plan.saved.find(root.relativize(parent)); var saved = savedDir.child(name);
                 var dir = plan.live.find(root.relativize(parent)); var live = plan.live.find(root.relativize(now))) {
             if (saved == null || !isSameInode(saved, live) || EntryNames.has(dir, name) || moved.wouldExpose(saved, live, parent)) {
@@ -215,12 +222,18 @@ public final class RestorePlanner {
                 requireSameMount(parent.live, live);
             }
             if (live != null && live.isDirectory() != saved.isDirectory()) {
+                if (keepsLaterWork(parent.live, name, "replaced")) {
+                    return;
+                }
                 clearAway(parent.live, name);
                 live = null;
             } else if (live != null && live.isDirectory()) {
                 plan.live.put(parent.live.id, name, live);
             }
             try (var back = live == null ? moveBack(parent, name, saved) : null) {
+                if (present == null && back == null && keepsLaterWork(parent.live, name, "removed")) {
+                    return;
+                }
                 if (saved.isDirectory()) {
                     restoreDirectory(parent, name, saved, back != null ? back : live, only);
                 } else {
@@ -228,6 +241,31 @@ public final class RestorePlanner {
                 }
             }
         }
+    }
+
+    /// Whether this is an undo that has to leave the name as it is. The plan then says so.
+    private boolean keepsLaterWork(Directory dir, Path name, String how) throws IOException {
+        return plan.undo != null && dir.file != null && !plan.undo.explains(dir.id, name) && keep(dir, name, how);
+    }
+
+    /// As [#keepsLaterWork], for a file that the plan may have moved to this name.
+    private boolean keepsLaterChange(Directory dir, Path name, HeldFile live) throws IOException {
+        var at = moved.isClaimed(live) ? plan.live.of(live.status().ino()) : new FileLocations.Location(dir.id, name, live.status().ino());
+        return plan.undo != null && !plan.undo.explains(at.dir(), at.name()) && keep(dir, name, "changed");
+    }
+
+    /// A directory in which later work has changed names also keeps its time.
+    private boolean keepsAttributes(Level parent, Path name, HeldFile saved, HeldFile dir) throws IOException {
+        if (plan.undo == null) {
+            return false;
+        }
+        return attributes.has(dir, attributes.wanted(saved, dir)) ? !plan.undo.explainsTime(dir)
+                : !plan.undo.explainsRights(saved, dir) && keep(parent.live, name, "changed");
+    }
+
+    private boolean keep(Directory dir, Path name, String how) {
+        plan.add(Phase.NEWER, step(Action.KEEP, dir, name).setDetail(how + " since the restore"));
+        return true;
     }
 
     private @Nullable HeldFile moveBack(Level parent, Path name, HeldFile saved) throws IOException {
@@ -246,28 +284,29 @@ public final class RestorePlanner {
     private void restoreDirectory(Level parent, Path name, HeldFile saved, @Nullable HeldFile live, List<Path> only) throws IOException {
         boolean isChanged = true;
         boolean opens = false;
+        boolean keepsAttributes = live != null && keepsAttributes(parent, name, saved, live);
         Level dir;
         if (live == null) {
             plan.add(Phase.TREE, creation(parent, name, saved, null, 0));
             parent.getsOlderFiles = true;
             dir = enter(parent, name, saved, null, -saved.status().ino(), parent.inheritedGid);
         } else {
-            boolean isOwn = attributes.mayChange(live);
-            if (!isOwn) {
+            boolean restoresAttributes = attributes.mayChange(live) && !keepsAttributes;
+            if (!restoresAttributes) {
                 requireNoMoreOpen(saved, live);
             }
-            isChanged = isOwn && update(parent, name, saved, live);
+            isChanged = restoresAttributes && update(parent, name, saved, live);
             if (isChanged && !canList(live)) {
                 throw new IOException("you cannot look into it, so only your own rights come back: run the restore again for the rest");
             }
             dir = enter(parent, name, saved, live, live.status().ino(),
-                    isOwn ? attributes.wanted(saved, live).inheritedGid() : FileAttributes.inheritedGid(live));
+                    restoresAttributes ? attributes.wanted(saved, live).inheritedGid() : FileAttributes.inheritedGid(live));
             opens = isChanged && attributes.wouldAdmitMore(saved, live);
             dir.opened = opens ? dir.live.path : FileAttributes.isPrivate(saved) ? null : parent.opened;
         }
         long newerBefore = newerCount;
         fill(dir, only);
-        if (isChanged || dir.getsOlderFiles || newerCount > newerBefore) {
+        if (!keepsAttributes && (isChanged || dir.getsOlderFiles || newerCount > newerBefore)) {
             plan.add(Phase.FINISH, step(Action.FINISH, parent, name, saved, live).setOpens(opens));
         }
     }
@@ -297,7 +336,7 @@ public final class RestorePlanner {
     }
 
     private boolean update(Level parent, Path name, HeldFile saved, HeldFile live) throws IOException {
-        if (!attributes.differ(saved, live)) {
+        if (!attributes.differ(saved, live) || (!live.isDirectory() && keepsLaterChange(parent.live, name, live))) {
             return false;
         }
         if (!attributes.mayChange(live)) {
@@ -322,6 +361,9 @@ public final class RestorePlanner {
             }
             return;
         }
+        if (live != null && keepsLaterChange(parent.live, name, live)) {
+            return;
+        }
         requireNoNewerLog(parent, name);
         boolean isLink = plan.links.isPlanned(saved.status().ino());
         long bytes = isLink || saved.status().type() != HeldFile.REGULAR ? 0 : FileContents.allocatedBytes(saved);
@@ -341,17 +383,6 @@ public final class RestorePlanner {
                 .setAdded(RestoreStep.Usage.newBuilder().setUid(wanted.uid()).setGid(wanted.gid()).setFiles(1).setBytes(bytes));
     }
 
-    private static boolean isSameInode(HeldFile saved, HeldFile live) {
-        return SnapshotNodes.ino(saved.status().ino()) == live.status().ino();
-    }
-
-    private static boolean isUntouched(HeldFile saved, HeldFile live) {
-        var then = saved.status();
-        var now = live.status();
-        return isSameInode(saved, live) && then.ctime().equals(now.ctime()) && then.mtime().equals(now.mtime())
-                && then.bytes() == now.bytes();
-    }
-
     private boolean canStay(Level parent, Path name, HeldFile saved, HeldFile live) throws IOException {
         if (saved.status().type() != live.status().type() || plan.links.isTaken(live)) {
             return false;
@@ -359,12 +390,8 @@ public final class RestorePlanner {
         if (isUntouched(saved, live)) {
             return true;
         }
-        boolean hasSameContents = switch (saved.status().type()) {
-            case HeldFile.REGULAR -> FileContents.areEqual(saved, live);
-            case HeldFile.SYMLINK -> isSameInode(saved, live) || Files.readSymbolicLink(parent.saved.path().resolve(name))
-                    .equals(Files.readSymbolicLink(Objects.requireNonNull(parent.live.file).path().resolve(name)));
-            default -> saved.status().rdev() == live.status().rdev();
-        };
+        boolean hasSameContents = FileContents.areEqual(saved, parent.saved.path().resolve(name), live,
+                (parent.live.file == null ? parent.live.path : parent.live.file.path()).resolve(name));
         // The other names of another file must not get these attributes.
         return hasSameContents && (isSameInode(saved, live) || live.status().links() == 1 || !attributes.differ(saved, live));
     }
@@ -436,6 +463,9 @@ public final class RestorePlanner {
             if (live == null || !moved.pin(live)) {
                 return Outcome.MOVED_AWAY;
             }
+            if (!EntryNames.isTemporary(name) && (keepsLaterWork(dir, name, "made or changed") || keepsMoved(dir, name, live, phase))) {
+                return Outcome.STAYS;
+            }
             requireSameMount(dir, live);
             var step = expecting(step(Action.DELETE, dir, name), live).setFreed(removal(dir, name, live));
             var outcomes = new TreeSet<>(Set.of(Outcome.DELETED));
@@ -448,6 +478,12 @@ public final class RestorePlanner {
             }
             return outcomes.last();
         }
+    }
+
+    /// An undo must not delete what the restore has only moved here, if later work keeps it from going back.
+    private boolean keepsMoved(Directory dir, Path name, HeldFile live, Phase phase) throws IOException {
+        return plan.undo != null && phase == Phase.NEWER && MovedFiles.hasOneName(live) && plan.undo.isOriginal(dir.id, name, live)
+                && keep(dir, name, "cannot move back: its former place has changed");
     }
 
     /// Checks that a name may be deleted or replaced, and returns what its owners get back.

@@ -8,9 +8,12 @@ import dev.cairn.proto.DiffSnapshots;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.UndoSnapshots;
+import java.io.IOException;
+import java.math.BigDecimal;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -47,6 +50,12 @@ public record UndoSnapshot(VolumeCommand command, VolumePath path, String name) 
 
     public SnapshotInfo create() {
         return change(ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)));
+    }
+
+    /// For `--if-ctime`, by which the undo of a restore from a tier knows that the file has not changed since.
+    public static BigDecimal ctimeSeconds(Path file) throws IOException {
+        var ctime = ((FileTime) Files.getAttribute(file, "unix:ctime", LinkOption.NOFOLLOW_LINKS)).toInstant();
+        return BigDecimal.valueOf(ctime.getEpochSecond()).add(BigDecimal.valueOf(ctime.getNano(), 9));
     }
 
     public static CommandFailure refusal(CommandFailure cause) {

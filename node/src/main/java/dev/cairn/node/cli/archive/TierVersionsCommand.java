@@ -190,7 +190,8 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
         }
         guarded.replaceWith(made, undo.map(SnapshotInfo::getNr).orElse(0));
         if (undo.isPresent() && !json) {
-            print("%-10s %s", "to undo", "'cairn snapshot restore %s %s'".formatted(undo.get().getName(), Advice.quote(guarded.target())));
+            print("%-10s %s", "to undo", "'cairn snapshot restore --if-ctime %s %s %s'"
+                    .formatted(UndoSnapshot.ctimeSeconds(guarded.target()), undo.get().getName(), Advice.quote(guarded.target())));
         }
     }
 

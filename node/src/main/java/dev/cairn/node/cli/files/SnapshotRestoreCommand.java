@@ -25,16 +25,19 @@ import dev.cairn.text.Bytes;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.transaction.UndoSnapshots;
 import java.io.IOException;
+import java.math.BigDecimal;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -65,6 +68,13 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     @Option(names = "--follow-moves", description = "Also rename back what was moved into PATH, or out of it and has not changed.")
     boolean followsMoves;
 
+    @Option(names = "--undo", paramLabel = "SOURCE", description = "Take back only the changes of a restore from the snapshot SOURCE, "
+            + "which has made NAME. Later work stays and is named. --delete then says that this restore has deleted files.")
+    @Nullable String undoneSource;
+
+    @Option(names = "--if-ctime", paramLabel = "SECONDS", description = "Refuse unless PATH still has this ctime, to the nanosecond.")
+    @Nullable BigDecimal expectedCtimeSeconds;
+
     @Option(names = "--no-snapshot", description = "Make no snapshot first. The restore cannot be undone then.")
     boolean withoutSnapshot;
 
@@ -85,11 +95,13 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             throw new CommandFailure(path.root() + " is mounted read-only: use a writable mount");
         }
         path.requireLinksAsIn(snapshot, environment().cwd().resolve(given));
-        var scope = new RestorePlan.Scope(snapshot, path.root(), path.names(), deletes, allowsMissing);
+        var scope = undoneSource == null ? new RestorePlan.Scope(snapshot, path.root(), path.names(), deletes, allowsMissing)
+                : undoScope(path, undoneSource, snapshot);
+        path = new VolumePath(path.root(), scope.names());
         say("path", shown(path.live()));
-        var shortage = restore(scope, path, followsMoves ? Moves.ANYWHERE : deletes ? Moves.WITHIN_PATH : Moves.NONE);
+        var shortage = restore(scope, path, followsMoves ? Moves.ANYWHERE : scope.deletes() ? Moves.WITHIN_PATH : Moves.NONE);
         // Newer names stay unless there is no room for both.
-        if (shortage.isPresent() && !deletes && !followsMoves) {
+        if (shortage.isPresent() && !scope.deletes() && !followsMoves) {
             shortage = restore(scope, path, Moves.WITHIN_PATH);
         }
         if (shortage.isPresent() && !followsMoves) {
@@ -102,7 +114,24 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             json(result);
         } else if (result.getKept() > 0) {
             print("kept       %d newer files and directories%s", result.getKept(),
-                    deletes ? ", because something could not be restored" : "; --delete removes them");
+                    undoneSource != null ? "" : deletes ? ", because something could not be restored" : "; --delete removes them");
+        }
+    }
+
+    private RestorePlan.Scope undoScope(VolumePath path, String sourceName, Path before) {
+        if (Files.notExists(path.snapshots().resolve(sourceName))) {
+            throw new CommandFailure(("snapshot %s is gone, so the restore's changes cannot be told from later work; restore single files "
+                    + "from %s, which 'cairn snapshot diff %s %s' lists").formatted(sourceName, name, name, Advice.quote(path.live())));
+        }
+        var source = path.snapshots().resolve(SnapshotCommand.named(this, path.snapshots(), sourceName).getName());
+        return new RestorePlan.Scope(source, path.root(), path.names(), deletes, allowsMissing).undo(before);
+    }
+
+    /// To be called after the plan, whose steps fail if the file changes later.
+    private void requireExpectedCtime(Path file) throws IOException {
+        if (expectedCtimeSeconds != null && (Files.notExists(file, LinkOption.NOFOLLOW_LINKS)
+                || UndoSnapshot.ctimeSeconds(file).compareTo(expectedCtimeSeconds) != 0)) {
+            throw new CommandFailure(shown(file) + " has changed since, and stays as it is; leave out --if-ctime to overwrite that work");
         }
     }
 
@@ -110,6 +139,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     private Optional<String> restore(RestorePlan.Scope scope, VolumePath path, Moves moves) throws IOException {
         try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch)) {
             makePlan(plan, path, moves);
+            requireExpectedCtime(path.live());
             var shortage = conflicts > 0 ? Optional.<String>empty() : fit(plan, path);
             if (shortage.isEmpty()) {
                 show(plan);
@@ -191,7 +221,8 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             if (step.getAction() == Action.SKIP || step.getAction() == Action.CONFLICT) {
                 complain(path, "cannot be restored", step.getDetail());
             } else if (dryRun.wanted ? step.getAction() != Action.FINISH
-                    : conflicts == 0 && (step.getBesideRestored() || step.getAction() == Action.MOVE)) {
+                    : conflicts == 0 && (step.getBesideRestored() || step.getAction() == Action.MOVE
+                            || (undoneSource != null && step.getAction() == Action.KEEP))) {
                 var detail = step.getBesideRestored() ? "newer than the restored files beside it" : step.getDetail();
                 (json ? environment().err() : environment().out()).printf("%-10s %s%s%n", step.getAction().name().toLowerCase(Locale.ROOT),
                         shown(path), detail.isEmpty() ? "" : "\t" + SnapshotDiffCommand.escaped(detail));
@@ -216,8 +247,9 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         long steps = changes();
         var bytes = Bytes.human(result.getCopiedBytes());
         boolean onlyCreates = steps == result.getCreated();
+        boolean deletesNames = (deletes || undoneSource != null) && result.getDeleted() > 0;
         result.clear();
-        var executor = new RestoreExecutor(plan, withoutSnapshot ? 0 : makeUndoSnapshot(plan, path, onlyCreates), this);
+        var executor = new RestoreExecutor(plan, withoutSnapshot ? 0 : makeUndoSnapshot(plan, path, onlyCreates, deletesNames), this);
         progress().during(() -> "restoring: %d of %d files, %s of %s".formatted(changes(), steps, Bytes.human(copiedBytes.get()), bytes),
                 () -> {
                     executor.run(path.nearestReadableDirectory());
@@ -235,7 +267,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     }
 
     /// Returns the snapshot's number, or 0 if the restore can do without it.
-    private int makeUndoSnapshot(RestorePlan plan, VolumePath path, boolean onlyCreates) {
+    private int makeUndoSnapshot(RestorePlan plan, VolumePath path, boolean onlyCreates, boolean deletesNames) {
         SnapshotInfo made;
         try {
             made = onlyCreates ? undoSnapshot(path).create() : undoSnapshot(path).obtain(name);
@@ -250,14 +282,11 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         result.setUndoSnapshot(undo);
         say("snapshot", undo + " has the present state, "
                 + (Libc.effectiveUid() == 0 ? "until you delete it" : "for up to " + UndoSnapshots.OF_USERS_KEPT.toDays() + " days"));
-        // The restore also makes the missing directories above the path.
-        var top = path.root();
-        for (var part : path.names()) {
-            top = Files.isDirectory(top, LinkOption.NOFOLLOW_LINKS) ? top.resolve(part) : top;
-        }
-        var options = (Files.exists(top, LinkOption.NOFOLLOW_LINKS) ? "" : "--allow-missing ")
-                + (plan.leavesPath() ? "--follow-moves " : "");
-        say("to undo", "'cairn snapshot restore --delete %s %s'".formatted(options + undo, Advice.quote(top)));
+        var options = "--undo " + name + (deletesNames ? " --delete" : "") + (plan.leavesPath() ? " --follow-moves" : "");
+        result.addAllUndoArguments(List.of(("snapshot restore " + options + " " + undo).split(" ")))
+                .addUndoArguments(FileNames.text(path.live()));
+        say("to undo", "'cairn snapshot restore %s %s', while snapshot %s exists"
+                .formatted(options + " " + undo, Advice.quote(path.live()), name));
         return made.getNr();
     }
 
