@@ -42,6 +42,9 @@ public interface BlockDevice extends AutoCloseable {
         return read.fromOnlyCopy(this);
     }
 
+    /// On a mount, has the scrubber examine the block, repair it or list it as damage. Does not wait.
+    default void report(BadBlock block) {}
+
     /// Tells a bad block from a failed device: reads the label of each device that has the block at this offset.
     ///
     /// @param block aligned memory for one block

@@ -51,6 +51,11 @@ public abstract class ForwardingDevice implements BlockDevice {
     }
 
     @Override
+    public void report(BadBlock block) {
+        device.report(block);
+    }
+
+    @Override
     public void probe(long byteOffset, MemorySegment block) throws DeviceException {
         device.probe(byteOffset, block);
     }

@@ -120,6 +120,8 @@ class ContainedDamageTest {
 
             flip(volume, Set.of(ITEMS));
             volume.up();
+            lines(volume, "cat .snapshots/before/d0/* || true");
+            Scratch.eventually(() -> assertThat(status(volume)).as("before any scrub").contains("damaged snapshots: before"));
             var scrubbed = Pattern.compile("(\\d+) files.*were skipped", Pattern.DOTALL).matcher(scrub(volume).out());
             assertThat(scrubbed.find()).isTrue();
             assertThat(Integer.parseInt(scrubbed.group(1))).isGreaterThanOrEqualTo(readable(volume));

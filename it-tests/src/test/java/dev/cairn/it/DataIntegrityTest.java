@@ -10,6 +10,7 @@ import ch.qos.logback.classic.Logger;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.simulated.SimulatedDevice;
@@ -20,10 +21,13 @@ import dev.cairn.filesystem.data.Allocation;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.maintenance.scrub.Scrubber;
+import dev.cairn.proto.CompactionRound;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.state.ServerState;
@@ -36,8 +40,10 @@ import dev.cairn.transaction.items.Item;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.mount.Operation.Hold;
 import dev.cairn.transaction.run.BlockCache;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -51,6 +57,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 import org.slf4j.LoggerFactory;
 
 /// What docs/design/integrity.md promises, on the real mount, server and runs over simulated devices.
@@ -138,6 +145,27 @@ class DataIntegrityTest {
             }
         }
         assertThat(seen).hasSizeGreaterThanOrEqualTo(40);
+    }
+
+    @Test
+    void damage_that_only_compaction_has_met_is_listed(@TempDir Path state) throws DeviceException {
+        volume.write(file, 0, bytes(3 * BLOCK));
+        volume.commit();
+        var plan = new DataPlan();
+        FileData.planRead(reader(manifestAt(Long.MAX_VALUE), volume.metadata, volume.data), file, BLOCK, BLOCK, plan);
+        long place = Scrubbing.firstPlace(plan);
+        volume.data.write(place * BLOCK, buffer.asSlice(0, BLOCK));
+        var round = CompactionRound.newBuilder().setId(1).addBlocks(new Extent(place - 1, 3).toMessage()).build();
+        try (var scrubber = Scrubber.open(volume.mount, () -> false, state.resolve("scrub.json"), new SimpleMeterRegistry(), "node",
+                _ -> new CompletableFuture<>())) {
+            Awaitility.await().atMost(Duration.ofSeconds(60)).until(() -> {
+                // This volume's server has no round, and says so again and again.
+                volume.mount.chunks().compaction.assign(round);
+                return scrubber.trouble().isPresent();
+            });
+            assertThat(scrubber.status().getDamageList()).map(Scrubber::describe).singleElement().asString()
+                    .startsWith("file at offset 4096:");
+        }
     }
 
     private static BlockDevice flipped(BlockDevice sound, long at, int bit) {

@@ -1,7 +1,9 @@
 package dev.cairn.filesystem.data;
 
+import dev.cairn.block.BadBlock;
 import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.UnreachableException;
 import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.values.ChecksumException;
@@ -9,6 +11,7 @@ import dev.cairn.filesystem.values.Sizes;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.zip.CRC32C;
 
 /// Carries out a [DataPlan] on the device that its pin names. All file data passes here: a write computes the [Checksums], a read
@@ -62,15 +65,32 @@ public final class DataIo {
         return true;
     }
 
-    /// Reads each block from a copy that matches its sum.
-    private static void readChecked(DataPlan plan, long first, long place, MemorySegment blocks, long[] sums, int sumsAt) throws DeviceException {
-        var found = plan.device().readChecked(new CheckedRead(place * BLOCK, blocks, plan.firstSums != null,
-                (index, some) -> firstBad(some, sums, sumsAt + index) < 0, plan.kind == DataPlan.Kind.READ ? plan.pin().view() : null));
+    /// Reads each block from a copy that matches its sum. Every reader passes here, so none has to report damage itself.
+    static void readChecked(DataPlan plan, long first, long place, MemorySegment blocks, long[] sums, int sumsAt) throws DeviceException {
+        var metDamage = new AtomicBoolean();
+        CheckedRead.Check check = (index, some) -> {
+            boolean good = firstBad(some, sums, sumsAt + index) < 0;
+            if (!good) metDamage.set(true);
+            return good;
+        };
+        CheckedRead.Findings found;
+        try {
+            found = plan.device().readChecked(new CheckedRead(place * BLOCK, blocks, plan.firstSums != null, check,
+                    plan.kind == DataPlan.Kind.READ ? plan.pin().view() : null));
+        } catch (UnreachableException e) {
+            // The only copy that can be good is out, and may never return.
+            throw metDamage.get() ? reported(plan, first + Math.max(0, firstBad(blocks, sums, sumsAt)), e) : e;
+        }
         plan.copies = plan.copies.and(found);
         int bad = found.accepted() ? -1 : firstBad(blocks, sums, sumsAt);
         if (bad >= 0)
-            throw new ChecksumException(plan.ino, (first + bad) * BLOCK, plan.device().name(), place + bad, crc(blocks.asByteBuffer(), bad),
-                    Checksums.crc(sums[sumsAt + bad]));
+            throw reported(plan, first + bad, new ChecksumException(plan.ino, (first + bad) * BLOCK, plan.device().name(), place + bad,
+                    crc(blocks.asByteBuffer(), bad), Checksums.crc(sums[sumsAt + bad])));
+    }
+
+    private static DeviceException reported(DataPlan plan, long block, DeviceException why) {
+        if (plan.reportsDamage) plan.device().report(new BadBlock.OfFile(plan.ino, block * BLOCK, why.getMessage()));
+        return why;
     }
 
     /// The index of the first block that does not match its sum, or -1. Clears the bytes that were never written.

@@ -82,6 +82,14 @@ public final class DataPlan {
     Mapping toPark;
     /// See [#allowCoarseMtime]; null if the write has to move mtime.
     private Time tickBegan;
+    boolean reportsDamage = true;
+
+    /// For the scrubber's own look at a suspect block. A report of that read would only ask for the next look.
+    public static DataPlan forExamination() {
+        var plan = new DataPlan();
+        plan.reportsDamage = false;
+        return plan;
+    }
 
     public long ino() {
         return ino;

@@ -1,6 +1,5 @@
 package dev.cairn.filesystem.data;
 
-import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.Checksums;
@@ -8,6 +7,7 @@ import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Mapping;
+import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.ManageCopies;
@@ -97,8 +97,11 @@ public final class ScratchWrites {
     public static void copyBack(DataPlan plan, Mapping block) throws DeviceException {
         try (var arena = Arena.ofConfined()) {
             var bytes = arena.allocate(BLOCK, BLOCK);
-            plan.device().readChecked(new CheckedRead(plan.stored.getFirst().place() * BLOCK, bytes, false,
-                    (_, found) -> Scrubbing.matches(found, plan.sums)));
+            try {
+                DataIo.readChecked(plan, block.first(), plan.stored.getFirst().place(), bytes, plan.sums, 0);
+            } catch (ChecksumException _) {
+                // The damage has been reported. The scratch block has to become free all the same.
+            }
             plan.device().write(block.place() * BLOCK, bytes);
         }
     }

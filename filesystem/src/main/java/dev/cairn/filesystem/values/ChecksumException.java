@@ -10,18 +10,9 @@ public final class ChecksumException extends DeviceException {
     private final long offset;
 
     public ChecksumException(long ino, long offset, String device, long block, int found, int expected) {
-        this(ino, offset, "block %d of %s has checksum %08x instead of %08x".formatted(block, device, found, expected));
-    }
-
-    private ChecksumException(long ino, long offset, String message) {
-        super(message);
+        super("block %d of %s has checksum %08x instead of %08x".formatted(block, device, found, expected));
         this.ino = ino;
         this.offset = offset;
-    }
-
-    /// The same damage, under the number that the file has in a snapshot.
-    public ChecksumException inFile(long node) {
-        return new ChecksumException(node, offset, getMessage());
     }
 
     public long ino() {

@@ -12,6 +12,7 @@ import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.MountEvent;
+import dev.cairn.transaction.run.Needs;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Locale;
@@ -206,7 +207,7 @@ public final class Reclaimer {
         long keep = 0;
         try {
             keep = run(OperationKind.FORGET_NAMES, tx -> RemovedNames.kept(tx.space()));
-            long through = RemovedNames.surplus(run(OperationKind.FORGET_NAMES, Tx::committed), keep - keep / NAMES_LOOK_PART);
+            long through = surplusNames(keep - keep / NAMES_LOOK_PART);
             for (boolean more = through != 0; more && !stopped; )
                 more = run(OperationKind.FORGET_NAMES, tx -> RemovedNames.forget(tx, through));
         } catch (CommittedItems.Unreadable e) {
@@ -214,6 +215,27 @@ public final class Reclaimer {
         } finally {
             namesUntilLook.set(Math.max(NAMES_LOOK_MIN, keep / NAMES_LOOK_PART));
         }
+    }
+
+    /// A merge may free a block under this walk. One that fails in manifest after manifest is damaged, and salvaging reports it.
+    private long surplusNames(long keep) {
+        String failed = null;
+        for (int failures = 0; failures < Needs.FAILURES_THAT_PROVE_DAMAGE; failures++) {
+            try {
+                return RemovedNames.surplus(committed(failed != null), keep);
+            } catch (CommittedItems.Unreadable e) {
+                if (failed != null && !failed.equals(e.getMessage())) throw e;
+                failed = e.getMessage();
+            }
+        }
+        return RemovedNames.surplus(committed(true).salvaging(), keep);
+    }
+
+    private CommittedItems committed(boolean newest) {
+        return run(OperationKind.FORGET_NAMES, tx -> {
+            if (newest) tx.horizon();
+            return tx.committed();
+        });
     }
 
     /// There may be little metadata left. Files that have been deleted and could be brought back take some: then the oldest go for good.

@@ -32,6 +32,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.mount.Submitter;
+import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
@@ -43,7 +44,6 @@ import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
@@ -101,7 +101,7 @@ public final class Calls implements RequestHandler {
     final RecallFiles recallFiles;
     public final Coherence coherence;
     public final Losses losses;
-    private volatile Consumer<ChecksumException> onDamage = _ -> {};
+    final Counter checksumErrors;
     /// Makes the call for one of Cairn's own ioctls.
     final Function<Request, Call> admin;
     /// The data device is on another machine: the first write finds out.
@@ -132,6 +132,7 @@ public final class Calls implements RequestHandler {
         durability = new Durability(settings.options());
         this.kernelCache = kernelCache;
         this.cpuLatency = cpuLatency;
+        checksumErrors = Counter.builder("cairn.data.checksum.errors").description("Requests that met a wrong checksum").register(registry);
         metrics = new FuseMetrics(registry, settings.mount(), known, settings.transport());
         if (cpuLatency != null) metrics.promptFor(cpuLatency);
         kills = new KillWatch(submitter);
@@ -156,11 +157,6 @@ public final class Calls implements RequestHandler {
         return new Request(this, line);
     }
 
-    /// The listener hears of each request that meets a wrong checksum. It must not wait.
-    public void onDamage(Consumer<ChecksumException> listener) {
-        onDamage = listener;
-    }
-
     /// How many requests have come since the mount began.
     public long requests() {
         return metrics.requests();
@@ -170,13 +166,9 @@ public final class Calls implements RequestHandler {
 
     /// Reports a failed transfer, and returns the error for its caller.
     public Errno.Failure ioFailed(DataPlan plan, String verb, DeviceException why) {
-        if (why instanceof ChecksumException damage) damaged(damage);
+        if (why instanceof ChecksumException) checksumErrors.increment();
         log.error("inode {}: {} bytes at {} cannot be {}: {}", plan.ino(), plan.bytes(), plan.offset(), verb, why.getMessage());
         return Errno.EIO.failure();
-    }
-
-    void damaged(ChecksumException damage) {
-        onDamage.accept(damage);
     }
 
     /// Goes on with a request on a thread that may wait. The connection is kept until that has ended.

@@ -16,7 +16,6 @@ import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
-import dev.cairn.transaction.SnapshotNodes;
 import java.lang.foreign.MemorySegment;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -83,7 +82,7 @@ final class SnapshotRead {
 
     private void recallDamaged(DeviceException why, long blockEnd) {
         request.mayWait();
-        report(why, SnapshotNodes.prefix(nr) | inode.ino);
+        report(why);
         try {
             recall(inode.dataVersion, blockEnd);
         } catch (Errno.Failure e) {
@@ -119,7 +118,7 @@ final class SnapshotRead {
             try {
                 transfer();
             } catch (DeviceException e) {
-                report(e, source.ino());
+                report(e);
                 throw Errno.EIO.failure();
             }
         }
@@ -135,11 +134,10 @@ final class SnapshotRead {
         position += plan.bytes();
     }
 
-    /// @param node the file whose block could not be read
-    private void report(DeviceException why, long node) {
+    private void report(DeviceException why) {
         // The blocks of a deleted snapshot are not damaged, they are another file's.
         var name = calls.client.snapshots.require(nr, false).getSnapshots(0).getName();
         log.error("snapshot {}, inode {}: cannot read at {}: {}", name, inode.ino, position, why.getMessage());
-        if (why instanceof ChecksumException damage) calls.damaged(damage.inFile(node));
+        if (why instanceof ChecksumException) calls.checksumErrors.increment();
     }
 }

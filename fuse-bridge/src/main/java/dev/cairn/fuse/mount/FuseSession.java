@@ -2,7 +2,6 @@ package dev.cairn.fuse.mount;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
-import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.admin.AdminCall;
 import dev.cairn.fuse.admin.LongReplies;
 import dev.cairn.fuse.calls.Calls;
@@ -255,11 +254,6 @@ public final class FuseSession {
     }
 
     // ---- for others
-
-    /// See [Calls#onDamage].
-    public void onDamage(Consumer<ChecksumException> listener) {
-        calls.onDamage(listener);
-    }
 
     public Durability durability() {
         return calls.durability;

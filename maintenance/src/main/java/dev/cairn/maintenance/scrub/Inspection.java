@@ -1,5 +1,6 @@
 package dev.cairn.maintenance.scrub;
 
+import dev.cairn.block.BadBlock;
 import dev.cairn.block.CheckedRead.Findings;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
@@ -36,7 +37,7 @@ final class Inspection {
     private final DamageReporter reporter;
     private final FileAudit audit;
     private final MemorySegment buffer = Arena.ofAuto().allocate(Window.PIECE_BYTES_MAX, BLOCK);
-    private final DataPlan plan = new DataPlan();
+    private final DataPlan plan = DataPlan.forExamination();
 
     Inspection(ScrubView live, Repair repair, Consumer<Damage> found) {
         this.live = live;
@@ -65,6 +66,18 @@ final class Inspection {
             reporter.unreadable(view, suspect.getIno(), e);
         }
         return view.isOutdated() ? inspect(suspect) : result;
+    }
+
+    /// Lists the snapshots that have this block, if it is damaged. The mount itself reports the live volume's metadata.
+    void inspectInSnapshots(BadBlock.OfRun block) throws DeviceException {
+        var suspect = ScrubSuspect.newBuilder().setRun(block.runId()).setRunBlock(block.ordinal()).build();
+        for (int nr : live.snapshotNrs()) {
+            var view = live.inOrNull(nr);
+            if (view != null && has(view.committed(true), suspect)) {
+                var _ = inspect(suspect.toBuilder().setSnapshot(nr).build());
+                return;
+            }
+        }
     }
 
     private void inspectRun(ScrubView view, ScrubSuspect suspect, Result result) {

@@ -42,7 +42,7 @@ final class Repair {
     private final ScrubView mount;
     private final CopyReader copies = new CopyReader();
     private final MemorySegment block = Arena.ofAuto().allocate(BLOCK, BLOCK);
-    private final DataPlan plan = new DataPlan();
+    private final DataPlan plan = DataPlan.forExamination();
 
     Repair(ScrubView mount) {
         this.mount = mount;
@@ -150,7 +150,7 @@ final class Repair {
     /// Writes the block in its place if snapshots may share it. False when it is not sound afterwards.
     private boolean restore() {
         if (mount.readOnly.getAsBoolean() || !Scrubbing.proves(plan, block) || mount.snapshotNrs().isEmpty()) return false;
-        var again = new DataPlan();
+        var again = DataPlan.forExamination();
         mount.get(tx -> Scrubbing.planNext(tx, plan.ino(), plan.offset(), BLOCK, again));
         try (var arena = Arena.ofConfined()) {
             if (!Scrubbing.isSameBlock(plan, again)) return false;

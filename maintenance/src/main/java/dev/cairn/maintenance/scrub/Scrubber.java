@@ -1,5 +1,6 @@
 package dev.cairn.maintenance.scrub;
 
+import dev.cairn.block.BadBlock;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.Worker;
 import dev.cairn.filesystem.Attributes;
@@ -19,7 +20,6 @@ import dev.cairn.replication.map.Availability;
 import dev.cairn.text.Json;
 import dev.cairn.text.Redaction;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.client.MountClient;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Gauge;
@@ -30,7 +30,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -82,7 +84,6 @@ public final class Scrubber implements AutoCloseable {
     private final UnwrittenExtents unwritten;
     private final Path stateFile;
     private final Counter repaired;
-    private final Counter failedReads;
     private final Worker repairer = new Worker("damage", TIDY_EVERY, this::work);
     /// Apart from the repairer, which may wait for a tier.
     private final Worker tender = new Worker("scrub", TEND_EVERY, this::tendPasses);
@@ -101,6 +102,7 @@ public final class Scrubber implements AutoCloseable {
     private final Map<Place, Damage> damage = new LinkedHashMap<>();
     /// Data blocks that wait to be examined.
     private final SequencedSet<Suspect> suspects = new LinkedHashSet<>();
+    private final Deque<BadBlock.OfRun> suspectRuns = new ArrayDeque<>();
     private Pass pass;
     private boolean reviewing;
     private long devicesIn = Long.MAX_VALUE;
@@ -125,7 +127,6 @@ public final class Scrubber implements AutoCloseable {
         repaired = Counter.builder("cairn.data.repaired.blocks").description("Damaged blocks replaced from a tier").register(meters);
         var moved = Counter.builder("cairn.compaction.moved.bytes").description("File data that compaction has moved").register(meters);
         compactor = new Compactor(mount, bytes -> moved.increment((double) bytes));
-        failedReads = Counter.builder("cairn.data.checksum.errors").description("Requests that met a wrong checksum").register(meters);
     }
 
     /// Resumes the scrub that `stateFile` describes, if it was running.
@@ -201,15 +202,18 @@ public final class Scrubber implements AutoCloseable {
         mount.chunks().setUrgency(Urgency.of(report));
     }
 
-    /// A request has met a wrong checksum in the block at this offset. Does not wait.
-    public synchronized void suspect(long ino, long offset) {
-        failedReads.increment();
-        var place = SnapshotNodes.isInSnapshot(ino) ? new Place(SnapshotNodes.nr(ino), SnapshotNodes.ino(ino), offset, "")
-                : new Place(0, ino, offset, "");
-        var known = damage.get(place);
-        // In a snapshot a repair leaves the block as it is, so every read meets it again.
-        boolean isNew = known == null || (isRepaired(known) && place.snapshot == 0);
-        if (isNew && suspects.size() < LISTED_MAX) suspects.add(new Suspect(place.ino, offset));
+    private synchronized void suspect(BadBlock block) {
+        if (suspects.size() + suspectRuns.size() >= LISTED_MAX) return;
+        switch (block) {
+            case BadBlock.OfRun run -> suspectRuns.add(run);
+            case BadBlock.OfFile(long ino, long offset, var what) -> {
+                // In a snapshot a repair leaves the block as it is, so every read meets it again. The text names its place on the device.
+                boolean isKnown = damage.values().stream().filter(one -> one.getKind() == Damage.Kind.DATA_BLOCK)
+                        .filter(one -> one.getIno() == ino && one.getOffset() == offset)
+                        .anyMatch(one -> one.getSnapshot() == 0 ? !isRepaired(one) : one.getWhat().equals(what));
+                if (!isKnown) suspects.add(new Suspect(ino, offset));
+            }
+        }
         repairer.wake();
     }
 
@@ -274,7 +278,7 @@ public final class Scrubber implements AutoCloseable {
 
     // ---- on the threads
 
-    private void work() {
+    private void work() throws DeviceException {
         try {
             long now = System.nanoTime();
             if (now - retriedNanos > RETRY_EVERY.toNanos()) {
@@ -289,6 +293,7 @@ public final class Scrubber implements AutoCloseable {
                 reviewChangedFiles();
             }
             examineSuspects();
+            for (var run = nextSuspectRun(); run != null; run = nextSuspectRun()) newInspection().inspectInSnapshots(run);
         } finally {
             endReview();
         }
@@ -306,6 +311,7 @@ public final class Scrubber implements AutoCloseable {
     }
 
     private void tendPasses() {
+        mount.chunks().takeBadBlocks().forEach(this::suspect);
         if (tend()) save();
     }
 
@@ -336,6 +342,10 @@ public final class Scrubber implements AutoCloseable {
         for (var one : damage.values()) {
             if (one.getKind() == Damage.Kind.DATA_BLOCK && !isRepaired(one)) suspects.add(Suspect.of(one));
         }
+    }
+
+    private synchronized BadBlock.OfRun nextSuspectRun() {
+        return suspectRuns.poll();
     }
 
     private void examineSuspects() {

@@ -90,7 +90,6 @@ public final class LocalMount {
                     : FuseSession.start(settings, registered.mount(), meters, onSessionEnd);
             var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, volume.scrubState(), meters,
                     volume.summaries.nodeId(), device -> volume.devices().remoteDisks().orElseThrow().link(device));
-            session.onDamage(damage -> scrubber.suspect(damage.ino(), damage.offset()));
             var self = new LocalMount(mount, registered, session, scrubber, meters, before, onEnd);
             made.complete(self);
             return self;

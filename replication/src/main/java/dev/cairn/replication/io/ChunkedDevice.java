@@ -1,5 +1,6 @@
 package dev.cairn.replication.io;
 
+import dev.cairn.block.BadBlock;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
@@ -141,6 +142,11 @@ public final class ChunkedDevice implements BlockDevice {
     @Override
     public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
         return reader.readChecked(read);
+    }
+
+    @Override
+    public void report(BadBlock block) {
+        io.chunks().foundBad(block);
     }
 
     /// Reads the bytes of one replica or fragment past the caches. Blocks that it misses, or no longer has, read as zeros.

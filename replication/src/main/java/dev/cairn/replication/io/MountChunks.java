@@ -1,6 +1,7 @@
 package dev.cairn.replication.io;
 
 import dev.cairn.allocator.ExtentSet;
+import dev.cairn.block.BadBlock;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.ChunkMapDelta;
@@ -29,6 +30,7 @@ import java.util.function.UnaryOperator;
 /// One mount's view of where blocks are: the map, less the copies that its own writes have left behind. It routes each call, and
 /// says what the server has to hear. No clock, no I/O; safe for many threads.
 public final class MountChunks {
+    private static final int BAD_BLOCKS_MAX = 1000;
     /// Bounds the memory that a ruined device costs. A scrub finds the rest again.
     private static final int DAMAGE_EXTENTS_MAX = 4096;
 
@@ -50,6 +52,7 @@ public final class MountChunks {
     private final IdentityHashMap<Route, Long> calls = new IdentityHashMap<>();
     private final NavigableMap<Copy, ExtentSet> damaged = new TreeMap<>();
     private final NavigableMap<Copy, ExtentSet> badSectors = new TreeMap<>();
+    private final Set<BadBlock> badBlocks = new LinkedHashSet<>();
     /// At least the blocks that this mount has ever written.
     private final Map<Role, ExtentSet> written = Map.of(Role.METADATA, new ExtentSet(), Role.DATA, new ExtentSet());
     /// The devices with more damage than `damaged` could take.
@@ -124,6 +127,19 @@ public final class MountChunks {
     /// A reader has found these blocks bad in this copy, and good in another one.
     public synchronized void foundDamaged(Copy copy, Extent blocks) {
         note(damaged, copy, blocks);
+    }
+
+    synchronized void foundBad(BadBlock block) {
+        if (badBlocks.size() < BAD_BLOCKS_MAX) {
+            badBlocks.add(block);
+        }
+    }
+
+    /// The blocks of which readers have found no good copy since the last call.
+    public synchronized List<BadBlock> takeBadBlocks() {
+        var taken = List.copyOf(badBlocks);
+        badBlocks.clear();
+        return taken;
     }
 
     /// The medium cannot read the sectors in which this fragment has these blocks. Only a write of a whole sector mends one.

@@ -1,11 +1,13 @@
 package dev.cairn.transaction.run;
 
+import dev.cairn.block.BadBlock;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.transaction.items.Key;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -53,6 +55,11 @@ public final class Substitutes {
                         || (substitute instanceof RunIndex rebuilt && !rebuilt.substitutes.isEmpty());
                 LOG.warn("{} is damaged; {}", run.describe(meta, ordinal), losesItems ? "what it held gets EIO" : "nothing is lost");
                 found(new Damage(run.id, ordinal, run.describe(meta, ordinal), losesItems));
+                // A merge records the loss only for the live volume. The scrubber names the snapshots that have the block.
+                if (losesItems) {
+                    var lost = substitute instanceof RunIndex rebuilt ? rebuilt.substitutes.keySet() : Set.of(ordinal);
+                    lost.forEach(one -> meta.report(new BadBlock.OfRun(run.id, one)));
+                }
             }
             return substitute;
         } catch (DeviceException e) {
