@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.node.Commands;
 import java.io.IOException;
+import java.math.BigDecimal;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -37,7 +38,8 @@ class PrintedCommandsTest {
     /// Placeholders such as INO stand where numbers belong.
     private static CommandLine lenient() {
         return Commands.all().registerConverter(long.class, _ -> 1L).registerConverter(Long.class, _ -> 1L)
-                .registerConverter(int.class, _ -> 1).registerConverter(Integer.class, _ -> 1);
+                .registerConverter(int.class, _ -> 1).registerConverter(Integer.class, _ -> 1)
+                .registerConverter(BigDecimal.class, _ -> BigDecimal.ONE);
     }
 
     @Test
