@@ -1,6 +1,24 @@
 # promtool test rules cairn.rules.test.yml
 rule_files: [cairn.rules.yml]
 tests:
+  - name: a mirror that is behind raises one ticket at each site
+    interval: 1m
+    input_series:
+      - {series: 'cairn_volume_info{job="cairn",instance="a",volume="one"}', values: 1x7}
+      - {series: 'cairn_volume_info{job="cairn",instance="b",volume="two"}', values: 1x7}
+      - {series: 'cairn_mirror_age_seconds{job="cairn",instance="a",mirror="far",role="source"}', values: 90+60x7}
+      - {series: 'cairn_mirror_age_limit_seconds{job="cairn",instance="a",mirror="far",role="source"}', values: 60x7}
+      - {series: 'cairn_mirror_age_seconds{job="cairn",instance="a",mirror="near",role="source"}', values: 30x7}
+      - {series: 'cairn_mirror_age_limit_seconds{job="cairn",instance="a",mirror="near",role="source"}', values: 60x7}
+      - {series: 'cairn_mirror_age_seconds{job="cairn",instance="b",mirror="far",role="target"}', values: 90+60x7}
+      - {series: 'cairn_mirror_age_limit_seconds{job="cairn",instance="b",mirror="far",role="target"}', values: 60x7}
+      - {series: 'cairn_condition{job="cairn",instance="b",name="mirror-behind",severity="warning"}', values: 1x7}
+    promql_expr_test:
+      - expr: count by (alertname, role) (ALERTS{alertname=~"CairnMirrorBehind|CairnWarning",alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="CairnMirrorBehind",role="source"}', value: 1}
+          - {labels: '{alertname="CairnMirrorBehind",role="target"}', value: 1}
   - name: a first ENOSPC raises a ticket, also on a young node; an old one after a gap in the scrapes does not
     interval: 1m
     input_series:

@@ -13,7 +13,7 @@ groups:
       # Several nodes report what concerns the whole volume. Those series lose their instance, so that their alerts fire once.
       # A node that reaches no quorum has a problem of its own, as long as the server answers another node.
       - record: cairn:condition
-        expr: max without (instance) (cairn:instance_condition{name=~"slot-(down|out|recovering|behind)|slots-cut|server-trouble|journal-unprotected|device-out|too-few-copies|conversion-stalled|reserve-missing|copies-unreachable|data-unreadable|repair-stalled|bad-blocks|scrub-overdue|(meta)?data-low|limit-exceeded|snapshot-missed|copy-damaged|no-agent|tier-.*|verify-overdue|history-expiry|locks-expiring"} or (cairn:instance_condition{name="slots-missing"} unless on (job, volume) cairn_server_answers * on (job, instance) group_left (volume) cairn:volume == 1)) or ignoring (instance) cairn:instance_condition
+        expr: max without (instance) (cairn:instance_condition{name=~"slot-(down|out|recovering|behind)|slots-cut|server-trouble|journal-unprotected|device-out|too-few-copies|conversion-stalled|reserve-missing|copies-unreachable|data-unreadable|repair-stalled|bad-blocks|scrub-overdue|(meta)?data-low|limit-exceeded|snapshot-missed|copy-damaged|no-agent|tier-.*|mirror-behind|verify-overdue|history-expiry|locks-expiring"} or (cairn:instance_condition{name="slots-missing"} unless on (job, volume) cairn_server_answers * on (job, instance) group_left (volume) cairn:volume == 1)) or ignoring (instance) cairn:instance_condition
 
       # A node that has no server reports a total of 0.
       - record: cairn:blocks
@@ -49,7 +49,7 @@ groups:
 
       # Every warning that has no alert of its own below, so also those of later versions.
       - alert: CairnWarning
-        expr: cairn:condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|write-back-failed|tier-trouble|tier-behind|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
+        expr: cairn:condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|write-back-failed|tier-trouble|tier-behind|mirror-behind|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -242,6 +242,14 @@ groups:
         annotations:
           summary: "Offline files of volume {{ $labels.volume }} need copies that are missing or damaged"
           action: "`cairn tier status` names the files. Put their objects back from the bucket's versions or a backup, then run `cairn tier verify`."
+
+      - alert: CairnMirrorBehind
+        expr: max without (instance) ((cairn_mirror_age_seconds > cairn_mirror_age_limit_seconds) * on (job, instance) group_left (volume) cairn:volume)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }}, whose {{ $labels.role }} is volume {{ $labels.volume }}, is {{ $value | humanizeDuration }} behind"
+          action: "Check the mirror's timer. `cairn mirror status` at the target says why its last pull has failed."
 
       - alert: CairnTierBehind
         expr: max without (instance) ((cairn_tier_lag_seconds > cairn_tier_lag_limit_seconds) * on (job, instance) group_left (volume) cairn:volume)

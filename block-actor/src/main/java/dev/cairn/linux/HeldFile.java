@@ -1,6 +1,7 @@
 package dev.cairn.linux;
 
 import static java.lang.foreign.ValueLayout.ADDRESS;
+import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 
@@ -28,18 +29,20 @@ public final class HeldFile implements AutoCloseable {
     public static final int DIRECTORY = 0040000;
     public static final int REGULAR = 0100000;
     public static final int SYMLINK = 0120000;
+    public static final int O_CREAT = 0100;
     private static final int TYPE = 0170000;
     private static final int AT_SYMLINK_FOLLOW = 0x400;
-    private static final int O_CREAT = 0100;
+    private static final int PATH_MAX = 4096;
     private static final int ECANCELED = 125;
     private static final MethodHandle LINKAT = Binding.call("linkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_INT);
+    private static final MethodHandle READLINKAT = Binding.call("readlinkat", JAVA_LONG, JAVA_INT, ADDRESS, ADDRESS, JAVA_LONG);
     private static final MethodHandle CHOWN = Binding.call("chown", JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
     private static final MethodHandle UTIMENSAT = Binding.call("utimensat", JAVA_INT, JAVA_INT, ADDRESS, ADDRESS, JAVA_INT);
     private static final MethodHandle SETXATTR = Binding.call("setxattr", JAVA_INT, ADDRESS, ADDRESS, ADDRESS, JAVA_LONG, JAVA_INT);
     private static final MethodHandle REMOVEXATTR = Binding.call("removexattr", JAVA_INT, ADDRESS, ADDRESS);
 
     public record Status(int mode, long ino, long rdev, int links, int uid, int gid, long bytes, FileTime atime,
-            FileTime mtime, FileTime ctime) {
+            FileTime mtime, FileTime ctime, long device) {
         public int type() {
             return mode & TYPE;
         }
@@ -64,6 +67,11 @@ public final class HeldFile implements AutoCloseable {
 
     private static int descriptor(Path path) {
         return Libc.open(FileNames.text(path), TreeCalls.O_PATH | Libc.O_NOFOLLOW | Libc.O_CLOEXEC);
+    }
+
+    /// Holds the same file once more. It must be no symbolic link.
+    public HeldFile duplicate() throws IOException {
+        return new HeldFile(Libc.open(path().toString(), TreeCalls.O_PATH | Libc.O_CLOEXEC));
     }
 
     /// Null if this directory has no such name.
@@ -117,16 +125,32 @@ public final class HeldFile implements AutoCloseable {
     }
 
     public Status currentStatus() throws IOException {
-        var all = Files.readAttributes(path(), "unix:mode,ino,rdev,nlink,uid,gid,size,lastAccessTime,lastModifiedTime,ctime");
+        var all = Files.readAttributes(path(), "unix:mode,ino,rdev,nlink,uid,gid,size,lastAccessTime,lastModifiedTime,ctime,dev");
         Function<String, Object> field = name -> Objects.requireNonNull(all.get(name));
         return new Status((int) field.apply("mode"), (long) field.apply("ino"), (long) field.apply("rdev"),
                 (int) field.apply("nlink"), (int) field.apply("uid"), (int) field.apply("gid"), (long) field.apply("size"),
-                (FileTime) field.apply("lastAccessTime"), (FileTime) field.apply("lastModifiedTime"), (FileTime) field.apply("ctime"));
+                (FileTime) field.apply("lastAccessTime"), (FileTime) field.apply("lastModifiedTime"), (FileTime) field.apply("ctime"),
+                (long) field.apply("dev"));
     }
 
     public void link(HeldFile dir, Path name) throws IOException {
         Binding.runOrThrow("link", (errno, arena) -> (int) LINKAT.invokeExact(errno, Libc.AT_FDCWD, cPath(arena), dir.fd,
                 TreeCalls.string(arena, FileNames.bytes(name)), AT_SYMLINK_FOLLOW));
+    }
+
+    /// Returns 0 or a negative errno.
+    public int linkAt(Path name) {
+        return TreeCalls.link(fd, FileNames.bytes(name));
+    }
+
+    /// The very bytes of a symbolic link, which a [Path] would tidy.
+    public byte[] linkTarget() throws IOException {
+        try (var memory = Arena.ofConfined()) {
+            var into = memory.allocate(PATH_MAX);
+            int bytes = require(Binding.run("readlinkat",
+                    (errno, arena) -> (long) READLINKAT.invokeExact(errno, fd, arena.allocateFrom(""), into, into.byteSize())));
+            return into.asSlice(0, bytes).toArray(JAVA_BYTE);
+        }
     }
 
     public void setOwner(int uid, int gid) throws IOException {
@@ -152,6 +176,11 @@ public final class HeldFile implements AutoCloseable {
             }
         }
         return all;
+    }
+
+    public @Nullable ByteBuffer xattr(String name) throws IOException {
+        byte[] value = TreeCalls.xattr(fd, FileNames.bytes(name));
+        return value == null ? null : ByteBuffer.wrap(value);
     }
 
     /// @param value null removes the attribute

@@ -36,6 +36,7 @@ public final class TreeCalls {
     private static final MethodHandle UNLINKAT = call("unlinkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT);
     private static final int RENAME_NOREPLACE = 1, AT_REMOVEDIR = 0x200;
     private static final MethodHandle LCHOWN = call("lchown", JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
+    private static final MethodHandle FTRUNCATE = call("ftruncate", JAVA_INT, JAVA_INT, JAVA_LONG);
     private static final MethodHandle CHMOD = call("chmod", JAVA_INT, ADDRESS, JAVA_INT);
     private static final MethodHandle UTIMENSAT = call("utimensat", JAVA_INT, JAVA_INT, ADDRESS, ADDRESS, JAVA_INT);
     private static final MethodHandle LSETXATTR = call("lsetxattr", JAVA_INT, ADDRESS, ADDRESS, ADDRESS, JAVA_LONG, JAVA_INT);
@@ -101,6 +102,10 @@ public final class TreeCalls {
     public static int remove(Path path, boolean isDirectory) {
         return run("unlinkat", (errno, arena) -> (int) UNLINKAT.invokeExact(errno, Libc.AT_FDCWD, string(arena, FileNames.bytes(path)),
                 isDirectory ? AT_REMOVEDIR : 0));
+    }
+
+    public static int truncate(int fd, long bytes) {
+        return run("ftruncate", (errno, _) -> (int) FTRUNCATE.invokeExact(errno, fd, bytes));
     }
 
     public static int owner(byte[] path, int uid, int gid) {

@@ -16,7 +16,7 @@ final class AlertReplay {
     private static final Pattern CONDITION = Pattern.compile("name=~?\"([^\"]+)\"");
     /// A healthy node lacks their series. [DashboardTest] and [AlertsTest] raise them.
     private static final Set<String> ELSEWHERE =
-            Set.of("CairnEnospcAnswered", "CairnTierBehind", "CairnCriticalInCluster", "CairnWarningInCluster");
+            Set.of("CairnEnospcAnswered", "CairnTierBehind", "CairnMirrorBehind", "CairnCriticalInCluster", "CairnWarningInCluster");
     /// For each alert that names no condition: the series that change, their start and their step per minute, and the minutes to wait.
     private static final String CASES = """
             CairnNodeDown          up\\{.*                               0+0        2

@@ -68,6 +68,8 @@ class AlertsTest {
             case METADATA_LOW, DATA_LOW -> condition + series("cairn_space_low", target, "0 1x10");
             case TIER_BEHIND -> condition + series("cairn_tier_lag_seconds", target, "3600+60x11")
                     + series("cairn_tier_lag_limit_seconds", target, "3600x11");
+            case MIRROR_BEHIND -> condition + series("cairn_mirror_age_seconds", target, "3600+60x11")
+                    + series("cairn_mirror_age_limit_seconds", target, "3600x11");
             default -> condition;
         };
     }

@@ -116,7 +116,7 @@ class DeployTest {
                 mkdir units; cp root/usr/local/lib/systemd/system/* units/
                 sed -i "s|/usr/local/bin/cairn|$PWD/root/usr/local/lib/cairn/cairn|" units/*
                 SYSTEMD_UNIT_PATH=$PWD/units: systemd-analyze verify --man=no cairn@a.service cairn-tier@a.service \\
-                    cairn-scrub@a.timer cairn-scrub@a.service 2>&1 | grep cairn || true
+                    cairn-scrub@a.timer cairn-scrub@a.service cairn-mirror@a.timer cairn-mirror@a.service 2>&1 | grep cairn || true
                 wants=root/etc/systemd/system/multi-user.target.wants; mkdir -p $wants
                 ln -s /usr/local/lib/systemd/system/cairn@.service $wants/cairn@a.service
                 ln -s /elsewhere/cairn@.service $wants/cairn@b.service

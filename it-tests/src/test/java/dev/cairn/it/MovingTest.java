@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 @Tag("slow")
 class MovingTest {
     @Test
-    void a_tree_moves_in_despite_a_kill_and_its_mirror_follows_every_change() throws IOException {
+    void a_tree_moves_in_despite_a_kill_and_a_missing_mount_and_moves_out_again() throws IOException {
         assumeTrue(ThisUser.isRoot(), "the page is for root");
         Path root = TestVolume.repositoryRoot();
         try (var scratch = new Scratch()) {

@@ -44,6 +44,9 @@ ln -s nowhere dangling; mkfifo fifo
 chown 1234:5678 setuid; chmod 4755 setuid
 setfacl -m u:1234:r large; setfacl -d -m g:5678:rx tree
 setfattr -n user.colour -v 0x00ff large tree
+setfattr -n user.rsync.%stat -v '104755 0,0 5:6' saved
+mkdir dataset; mount --bind "$work/outside" dataset
+trap 'umount "$old/dataset"' EXIT
 
 cairn up --state "$work/state" --data-size 256M --meta-size 1G "$archive"
 follow 'List the files' 's/-l 10000/-l 8/'
@@ -57,50 +60,29 @@ cairn up "$archive"
 follow 'Copy in parallel'
 diff -r tree "$archive/old/tree"
 echo late >late; rm nothing; touch void; change_unseen unseen 1
+# Neither a missing mount nor an empty source may cost the copy a file.
+umount "$old/dataset"
+fails follow 'The last pass'
+mount --bind "$work/outside" "$old/dataset"
+mkdir "$work/unmounted"
+fails follow 'The last pass' "s, $old/, $work/unmounted/,"
+[ -e "$archive/old/dataset/f" ]
 follow 'The last pass'
 setfattr -n user.colour -v red large
-fails follow 'The proof'
-[ "$(grep -oE '[a-z]+$' "$work/lists/differences" | xargs)" = 'unseen unseen large' ]
+fails follow 'The proof' >"$work/proof"
+[ "$(grep ^differs "$work/proof" | xargs)" = 'differs large: xattr user.colour differs unseen: contents' ]
 follow 'The last pass' 's/^rsync/& --checksum/'
 follow 'The proof'
 same "$old" "$archive/old"
 is_sparse "$archive/old/sparse"
 
 connected='[ "$1" = backup ] && shift && exec sh -c "$*"'
-stand_in ssh "$connected"
-echo untouched >"$archive/untouched"
-follow 'The first copy'
-same "$archive" "$mirror"
-untouched=$(stat -c '%i %z' "$mirror"/{untouched,old/late})
-
-cd "$archive/old"
-for name in "${names[@]}"; do mv "tree/$name" "../$name"; rm "./$name"; done
-mv tree renamed; rm renamed/deep/er/g; mv renamed/deep renamed/deeper; mkdir tree; echo new >tree/new
-mv left swap; mv right left; mv swap right
-mv doomed/inner/saved rescued; rm -r doomed becomes-*
-echo file >becomes-file; mkdir -p becomes-dir/sub; ln -s "$work/outside" becomes-link
-change_unseen unseen 2; change_unseen linked 3; change_unseen sparse 4
-echo again >saved.new; mv saved.new saved
-ln -sfn elsewhere dangling; chown 42 fifo; chmod 750 .. empty
-setfacl -b large; setfattr -x user.colour large; setfattr -n user.top -v 1 ..
-# The connection breaks at the last step, so the next run meets a mirror that has the new names already.
 stand_in ssh "[ \"\$2\" != sync ] && $connected"
-fails follow 'Each update'
-same "$archive" "$mirror"
+fails follow 'A copy on another file system'
 stand_in ssh "$connected"
-mv renamed meanwhile
-follow 'Each update'
-same "$archive/.snapshots/mirror-2" "$mirror"
-follow 'Each update'
+cd "$archive/old"
+mv tree renamed; mv left swap; mv right left; mv swap right; rm -r doomed becomes-*; ln late late-too
+echo file >becomes-file; mkdir -p becomes-dir/sub; ln -s "$work/outside" becomes-link
+follow 'A copy on another file system'
 same "$archive" "$mirror"
 is_sparse "$mirror/old/sparse"
-[ -e "$work/outside/f" ]
-[ "$(stat -c '%i %z' "$mirror"/{untouched,old/late})" = "$untouched" ]
-
-ln late late-too
-follow 'Each update'
-cmp late "$mirror/old/late-too"
-# A new mirror-1 would make a later update go back to mirror-4.
-follow 'The first copy'
-same "$archive" "$mirror"
-[ "$(ls "$archive/.snapshots")" = mirror-4 ]

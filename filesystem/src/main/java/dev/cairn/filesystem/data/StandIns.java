@@ -38,6 +38,12 @@ public final class StandIns {
         return true;
     }
 
+    /// Whether [#contents] finds a copy.
+    public static boolean hasCopy(Items snapshot, Inode file, long releasedVersion) {
+        var newest = CopyNote.newest(Xattrs.notes(snapshot, file));
+        return newest != null && newest.version() >= releasedVersion;
+    }
+
     /// The contents of one version of a file, and the notes that say where tiers have them.
     public record Contents(long version, long size, List<Xattrs.Note> notes) {}
 

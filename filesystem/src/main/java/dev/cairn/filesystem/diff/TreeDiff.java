@@ -50,6 +50,7 @@ public final class TreeDiff {
         if (diff.tops.isEmpty()) {
             throw Errno.ENOENT.failure();
         }
+        diff.page.setByInode(asked.getByInode());
         diff.fill(asked.getFirstIno(), bytesWanted);
         return diff.page.build();
     }
@@ -159,11 +160,11 @@ public final class TreeDiff {
     private boolean isReplaced(Name name) {
         var old = before.lookUp(name);
         var now = after.lookUp(name);
-        return old != null && now != null && !old.isDirectory() && !now.isDirectory()
+        return !page.getByInode() && old != null && now != null && !old.isDirectory() && !now.isDirectory()
                 && after.inode(old.ino) == null && before.inode(now.ino) == null;
     }
 
-    /// Reading, scrubbing, releasing and staging change none of these.
+    /// Reading, scrubbing, releasing and staging change none of these but the last.
     private List<String> changes(Inode old, Inode now) {
         var changes = new ArrayList<String>();
         if (old.isRegular() && (old.dataVersion != now.dataVersion || old.size != now.size)) {
@@ -180,6 +181,10 @@ public final class TreeDiff {
         }
         if (old.xattrs + now.xattrs > 0 && !before.xattrs(old).equals(after.xattrs(now))) {
             changes.add("xattrs");
+        }
+        // This covers links, projects, retention, and a directory whose mtime was put back after its names had changed.
+        if (page.getByInode() && old.metaSeq != now.metaSeq) {
+            changes.add("inode");
         }
         return changes;
     }

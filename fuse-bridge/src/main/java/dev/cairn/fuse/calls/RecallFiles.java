@@ -45,8 +45,11 @@ final class RecallFiles {
     }
 
     /// `file` is of the snapshot `view`, and its blocks from `first` up to `end` have contents of `version`. [#close] must follow.
-    synchronized Source open(ReadTx view, Inode file, long version, long first, long end) {
-        if (client.run("snapshot", Hold.READ, null, tx -> StandIns.isUnchanged(tx, file, first, end)))
+    ///
+    /// @param staysOffline take a stand-in also for an unchanged file, if a tier has its contents
+    synchronized Source open(ReadTx view, Inode file, long version, long first, long end, boolean staysOffline) {
+        if (!(staysOffline && StandIns.hasCopy(view, file, version))
+                && client.run("snapshot", Hold.READ, null, tx -> StandIns.isUnchanged(tx, file, first, end)))
             return new Source(file.ino, file.dataVersion);
         var contents = StandIns.contents(view, file, version);
         for (var standIn : standIns.values())

@@ -14,6 +14,7 @@ import dev.cairn.filesystem.data.StandIns;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import java.lang.foreign.MemorySegment;
@@ -94,7 +95,10 @@ final class SnapshotRead {
         request.mayWait();
         long firstBlock = position / BLOCK;
         long endBlock = Math.ceilDiv(offlineEnd, BLOCK);
-        var source = calls.recallFiles.open(view, inode, version, firstBlock, endBlock);
+        // A reader that wants to leave no trace, such as a mirror, must not bring a whole archive back online.
+        int traceless = FuseProtocol.O_DIRECT | FuseProtocol.O_NOATIME;
+        boolean staysOffline = (request.buffer.argU32(FuseProtocol.IO_OPEN_FLAGS) & traceless) == traceless;
+        var source = calls.recallFiles.open(view, inode, version, firstBlock, endBlock, staysOffline);
         try {
             request.runLive(OperationKind.READ, null, live -> {
                 var now = Attributes.get(live, source.ino());

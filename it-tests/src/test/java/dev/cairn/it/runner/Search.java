@@ -38,6 +38,8 @@ final class Search {
     private final long searchSeed = Long.parseLong(System.getProperty("cairn.seed"));
     private final PrintStream log = System.out;
     private final Consumer<Outcome> outcomes;
+    /// A simulation on real mounts needs root.
+    private final List<Method> skipped = new ArrayList<>();
     /// The thread of a history that hangs cannot be ended, so the search ends.
     private boolean hung;
 
@@ -128,7 +130,11 @@ final class Search {
                 String message = "seed %d, after %s: %s".formatted(next.seed, next.effort(), failure);
                 log.println("=== FAILED " + next.name() + " " + message);
                 outcomes.accept(new Outcome(Result.FAILED, next.name(), message, next.spent));
-            }, () -> waiting.add(next));
+            }, () -> {
+                if (!skipped.contains(next.method)) {
+                    waiting.add(next);
+                }
+            });
         }
         waiting.stream().filter(simulation -> simulation.played > 0).sorted(Comparator.comparing(Simulation::name))
                 .forEach(simulation -> outcomes.accept(new Outcome(Result.PASSED, simulation.name(), simulation.effort(),
@@ -148,6 +154,11 @@ final class Search {
         if (!player.join(HISTORY_LIMIT)) {
             hung = true;
             return Optional.of("the history has not ended within " + HISTORY_LIMIT.toMinutes() + " minutes");
+        }
+        if (ended.size() == 1 && ended.getFirst().result() == Result.SKIPPED) {
+            skipped.add(method);
+            outcomes.accept(ended.getFirst());
+            return Optional.empty();
         }
         return ended.isEmpty() ? Optional.of("the test has not run")
                 : ended.stream().filter(outcome -> outcome.result() != Result.PASSED).map(Outcome::message).findFirst();

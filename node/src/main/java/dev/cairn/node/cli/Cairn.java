@@ -213,7 +213,7 @@ public final class Cairn implements Callable<Integer> {
             try {
                 run();
             } catch (OutOfMemoryError e) {
-                throw new CommandFailure("out of memory (%s) with a heap of %s; CAIRN_HEAP gives check, recover, upgrade and up more"
+                throw new CommandFailure("out of memory (%s) with a heap of %s; CAIRN_HEAP gives compare, mirror, check, recover, upgrade and up more"
                         .formatted(e.getMessage(), Bytes.human(Runtime.getRuntime().maxMemory())), e);
             }
             return exitCode;
@@ -239,6 +239,11 @@ public final class Cairn implements Callable<Integer> {
         /// Runs a node in this process until the node ends, and takes its exit code.
         public void runNode(NodeConfig config, Path file) {
             exitWith(((Cairn) spec.root().userObject()).commands.node().run(config, file, environment().variables()));
+        }
+
+        /// Runs another command in this process, and returns its exit code.
+        public int runCommand(String... words) {
+            return Cairn.run(((Cairn) spec.root().userObject()).commands, environment(), words);
         }
 
         /// Prints one line. On a terminal, control characters in the arguments are escaped: see [Terminal].

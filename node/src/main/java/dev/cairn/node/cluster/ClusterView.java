@@ -170,7 +170,7 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
     private void addTiers(ClusterReport.Builder report) {
         var tiers = new TreeMap<String, TierSummary.Builder>();
         Stream.concat(summary(self).stream(), current()).filter(NodeSummary::hasTiers).findFirst().ifPresent(reader -> {
-            report.setTiersKnown(true);
+            report.setTiersKnown(true).addAllMirrors(reader.getTiers().getMirrorsList());
             reader.getTiers().getTiersList().forEach(tier -> tiers.put(tier.getName(), tier.toBuilder()));
         });
         for (var agent : seen().getAgentsList()) {

@@ -1,6 +1,7 @@
 package dev.cairn.node.heartbeat;
 
 import dev.cairn.block.Threads;
+import dev.cairn.node.cluster.CommittedMirrors;
 import dev.cairn.node.cluster.CommittedTiers;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.volume.LocalVolume;
@@ -29,7 +30,8 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
-/// Reads how the volume's tiers stand, and raises their conditions. Every node with a mount does so by itself, from committed items.
+/// Reads how the volume's tiers and mirrors stand, and raises their conditions. Every node with a mount does so by itself, from
+/// committed items.
 @NullMarked
 final class TierWatch implements AutoCloseable {
     private static final Duration ITEMS_WITHIN = Duration.ofMinutes(1);
@@ -116,6 +118,8 @@ final class TierWatch implements AutoCloseable {
             conditions.add(new Condition(Condition.Name.TIER_MISSING,
                     "files have copies in a tier that is gone, so nothing is copied there and no offline file comes back from it"));
         }
+        summaries.addAllMirrors(CommittedMirrors.list(items, Instant.now().getEpochSecond()));
+        conditions.addAll(CommittedMirrors.conditions(summaries.getMirrorsList()));
         found = conditions;
         tiers = Optional.of(summaries.build());
     }

@@ -8,7 +8,7 @@ public final class FileCommands {
     public static final List<Class<? extends Cairn.Subcommand>> ALL = List.of(
             DfCommand.class, StatCommand.class, FiemapCommand.class, ChangesCommand.class, FindCommand.class, WalkInodesCommand.class,
             InoPathCommand.class, SyncCommand.class, StatfsCommand.class, ReferringEntriesCommand.class, SumCommand.class,
-            AuditCommand.class,
+            AuditCommand.class, CompareCommand.class, MirrorCommand.class,
             UsageCommand.class, QuotaCommand.class, ProjectCommand.class, RetainCommand.class, SearchXattrsCommand.class,
             HiddenXattrsCommand.class, XattrTotalsCommand.class, XattrIndexCommand.class, SnapshotCommand.class, BenchCommand.class);
 

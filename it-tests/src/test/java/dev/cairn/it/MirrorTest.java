@@ -1,0 +1,265 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.cairn.maintenance.mirror.PullObserver;
+import dev.cairn.proto.MirrorPulled;
+import dev.cairn.text.Json;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/// The commands of a mirror, in the cases that an operator meets.
+@Tag("slow")
+@Tag("embedded")
+class MirrorTest {
+    private static final int MIB = 1 << 20;
+    private TwoSites sites;
+    private Path mirror;
+
+    @BeforeEach
+    void start(@TempDir Path directory) throws Exception {
+        sites = new TwoSites(directory);
+        mirror = sites.target.resolve("copy");
+        sites.shell("mkdir source/photos; for n in $(seq 20); do echo $n >source/photos/$n; done; head -c 4M /dev/urandom >source/large");
+    }
+
+    @AfterEach
+    void stop() throws IOException {
+        if (sites != null) {
+            sites.close();
+        }
+    }
+
+    private TestVolume.Ran tryPull(String... options) {
+        return sites.overSsh(Stream.concat(Stream.of("mirror", "pull", "--json", "host:" + sites.served, mirror), Stream.of(options))
+                .toArray());
+    }
+
+    private MirrorPulled pull(String... options) throws IOException {
+        var pulled = Json.read(tryPull(options).orFail().out(), MirrorPulled.newBuilder()).build();
+        assertThat(TwoSites.describe(mirror)).isEqualTo(TwoSites.describe(sites.served));
+        return pulled;
+    }
+
+    private void deleteSnapshot(Path mount, String prefix) throws IOException {
+        sites.cairn("snapshot", "delete", TwoSites.snapshots(mount, prefix).getLast().getFileName(), mount).orFail();
+    }
+
+    private void kill(PullObserver.Step step, int count) {
+        assertThatThrownBy(() -> sites.pull(mirror, TwoSites.killAt(step, count), () -> sites.connect(in -> in)))
+                .isInstanceOf(TwoSites.Killed.class);
+    }
+
+    @Test
+    void only_changes_travel_and_within_the_rate() throws IOException {
+        long began = System.nanoTime();
+        pull("--rate", "2M");
+        assertThat(Duration.ofNanos(System.nanoTime() - began)).isGreaterThan(Duration.ofMillis(1800));
+        sites.shell("cd source; mv photos pictures; mv large pictures; chmod 600 pictures/large; ln pictures/large too");
+        assertThat(pull().getReceivedBytes()).isLessThan(2000);
+        sites.shell("dd if=/dev/urandom of=source/too bs=4k seek=100 count=1 conv=notrunc");
+        var patched = pull();
+        assertThat(patched.getContentBytes()).isEqualTo(4096);
+        assertThat(patched.getSentBytes()).as("no checksums of the other ranges").isLessThan(400);
+
+        sites.shell("truncate -s 1T source/sparse; echo end >>source/sparse");
+        assertThat(tryPull().orFail().out()).contains("\"content_bytes\": 4,");
+        assertThat(sites.overSsh("mirror", "verify", mirror).orFail().out()).contains("23 files", "equal");
+        assertThat(sites.overSsh("mirror", "verify", mirror.resolve("pictures")).orFail().out()).contains("21 files");
+    }
+
+    @Test
+    void after_a_lost_base_on_either_side_it_compares_everything_and_sends_what_differs() throws IOException {
+        pull();
+        sites.cairn("snapshot", "create", "mirror-1", sites.source).orFail();
+        sites.cairn("snapshot", "delete", TwoSites.snapshots(sites.source, "").getFirst().getFileName(), sites.source).orFail();
+        sites.shell("cd source; cp -r photos new; touch -r photos/1 new; echo x >photos/1; touch -r new photos/1; rm photos/2");
+        var pulled = pull();
+        assertThat(pulled.getComparedAll()).isTrue();
+        assertThat(pulled.getContentBytes()).isEqualTo(53);
+        assertThat(sites.source.resolve(".snapshots/mirror-1")).exists();
+
+        deleteSnapshot(sites.target, "pulled-");
+        sites.shell("rm target/copy/photos/3");
+        assertThat(pull().getContentBytes()).isEqualTo(2);
+    }
+
+    @Test
+    void a_full_target_keeps_its_files_and_goes_on_once_the_large_file_is_deleted() throws IOException {
+        pull();
+        var before = TwoSites.describe(mirror);
+        sites.shell("fallocate -l %d target/filler".formatted(sites.target.toFile().getUsableSpace() - 26 * MIB));
+        sites.shell("cd source; mv photos pictures; head -c 30M /dev/zero >huge; echo new >new");
+        Scratch.refused(tryPull(), "huge", "volume is full");
+        assertThat(TwoSites.describe(mirror)).isEqualTo(before);
+        var status = sites.cairn("mirror", "status", sites.target);
+        assertThat(status.code()).isEqualTo(1);
+        assertThat(status.out()).contains("interrupted", "volume is full");
+        sites.shell("rm source/huge");
+        pull();
+        sites.cairn("mirror", "status", sites.target).orFail();
+    }
+
+    @Test
+    void a_pull_goes_on_within_a_file_even_if_that_has_changed_meanwhile() throws IOException {
+        kill(PullObserver.Step.FETCHING, 11);
+        assertThat(pull().getContentBytes()).isEqualTo(MIB + 51);
+        sites.shell("head -c 12M /dev/urandom >source/large");
+        kill(PullObserver.Step.FETCHING, 43);
+        sites.shell("echo changed 1<>source/large; fallocate -p -o 1M -l 1M source/large");
+        assertThat(pull().getContentBytes()).isEqualTo(MIB + MIB / 4);
+    }
+
+    @Test
+    void it_refuses_what_it_does_not_know_and_a_resync_keeps_the_former_files() throws Exception {
+        sites.shell("mkdir target/copy; echo mine >target/copy/mine; echo outside >target/outside; ln target/outside target/copy/large");
+        Scratch.refused(tryPull(), "not empty", "--resync");
+        pull("--resync", "--name", "far");
+        assertThat(sites.shell("cat target/.snapshots/before-resync-*/copy/mine target/outside")).isEqualTo("mine\noutside");
+
+        sites.shell("echo x >target/copy/photos/7");
+        Scratch.refused(tryPull(), "somebody has changed", "photos/7");
+        Scratch.refused(sites.cairn("mirror", "promote", mirror), "somebody has changed", "--snapshot");
+        assertThat(sites.overSsh("mirror", "verify", mirror).code()).isEqualTo(2);
+        assertThat(pull("--resync").getContentBytes()).isEqualTo(2);
+
+        kill(PullObserver.Step.PATCHING, 0);
+        sites.shell("rm target/copy/photos/8");
+        Scratch.refused(tryPull(), "photos/8 was removed");
+        pull("--resync");
+
+        // A source that was recovered to an earlier state has its earlier record.
+        sites.shell("getfattr -n cairn.hide.mirror.source.far -e hex source >record");
+        pull();
+        sites.shell("setfattr --restore record");
+        Scratch.refused(tryPull(), "another history");
+        sites.served = sites.source.resolve("photos");
+        Scratch.refused(tryPull(), "another directory");
+        Scratch.refused(sites.overSsh("mirror", "pull", "host:" + sites.source, mirror), "forced command");
+        sites.served = sites.addVolume("other");
+        Scratch.refused(tryPull(), "another volume");
+        assertThat(TwoSites.describe(mirror)).isEqualTo(TwoSites.describe(sites.source));
+        Scratch.refused(sites.overSsh("mirror", "pull", "host:/archive", sites.dir.resolve("unmounted")), "not on a mounted");
+    }
+
+    @Test
+    void a_verification_finds_what_no_diff_shows() throws IOException {
+        kill(PullObserver.Step.ATTACHING, 0);
+        sites.shell("find target/.cairn -size +1M -type f -exec sh -c 'echo rot 1<>$0' {} ';'");
+        tryPull().orFail();
+        var verified = sites.overSsh("mirror", "verify", mirror);
+        assertThat(verified.code()).isEqualTo(1);
+        assertThat(verified.out()).contains("large: contents");
+        pull("--resync");
+    }
+
+    @Test
+    void two_mirrors_keep_their_own_bases() throws Exception {
+        var first = mirror;
+        pull("--name", "a");
+        mirror = sites.addVolume("other");
+        Scratch.refused(tryPull("--name", "a"), "another mirror has the name a");
+        sites.shell("rm source/photos/1");
+        pull("--name", "a-1");
+        pull();
+        mirror = first;
+        assertThat(pull().getComparedAll()).isFalse();
+        assertThat(sites.cairn("mirror", "status", sites.source).orFail().out()).contains(" a, ", " a-1, ");
+        sites.cairn("mirror", "forget", "a", sites.source).orFail();
+        assertThat(TwoSites.snapshots(sites.source, "")).singleElement().asString().contains("mirror-a-1-");
+    }
+
+    @Test
+    void a_promotion_opens_the_mirror_with_projects_and_retention_and_there_is_a_way_back() throws IOException {
+        sites.shell("cd source; mknod -m 640 null c 1 3; chown 5:6 .; setfacl -m u:7:rwx .; mkdir -p photos/raw; touch photos/raw/1");
+        pull();
+        sites.shell("chattr -R -p 9 source/photos");
+        sites.cairn("retain", "--until", "2099-01-01", "source/large").orFail();
+        pull();
+        sites.overSsh("mirror", "verify", mirror).orFail();
+        sites.cairn("mirror", "promote", "--dry-run", mirror).orFail();
+        assertThat(sites.shell("stat -c '%a %u' target/copy")).isEqualTo("700 0");
+        sites.cairn("mirror", "promote", mirror).orFail();
+        sites.cairn("compare", sites.source, mirror).orFail();
+        assertThat(sites.shell("lsattr -p target/copy/photos/1")).startsWith("9 ");
+        assertThatThrownBy(() -> Files.delete(mirror.resolve("large"))).hasMessageContaining("not permitted");
+        Scratch.refused(tryPull(), "promoted");
+
+        sites.shell("echo later >target/copy/photos/later");
+        sites.served = mirror;
+        mirror = sites.source;
+        assertThat(pull("--resync").getContentBytes()).isEqualTo(6);
+        sites.shell("mv target/copy/photos/raw target/copy/photos/cooked");
+        assertThat(pull().getMoved()).isEqualTo(1);
+        sites.cairn("mirror", "promote", mirror).orFail();
+        sites.cairn("compare", sites.served, mirror).orFail();
+        assertThat(sites.shell("lsattr -p source/photos/later")).startsWith("9 ");
+    }
+
+    @Test
+    void an_emptied_source_leaves_the_earlier_moment_to_promote() throws IOException {
+        sites.shell("chattr -R -p 9 source/photos");
+        var good = pull().getSnapshot();
+        var files = TwoSites.describe(mirror);
+        sites.shell("rm -r source/*");
+        pull();
+        sites.cairn("mirror", "promote", "--snapshot", good, mirror).orFail();
+        assertThat(TwoSites.describe(mirror)).isEqualTo(files);
+        assertThat(sites.shell("lsattr -p target/copy/photos/1")).startsWith("9 ");
+    }
+
+    @Test
+    void offline_files_stay_offline_and_an_unreadable_one_keeps_the_last_moment() throws Exception {
+        var bucket = new MemoryBucket();
+        try (var tiered = new TieredVolume(sites.dir, 9, bucket)) {
+            tiered.change("noise 600000 1 >large; noise 5000 2 >small");
+            tiered.archive();
+            sites.served = tiered.mount;
+            tryPull().orFail();
+            sites.shell("diff -r 9/plain target/copy");
+            assertThat(sites.overSsh("mirror", "verify", mirror).out()).contains("large: in the source: it is offline", "unproven");
+            sites.overSsh("mirror", "verify", "--recall", mirror).orFail();
+            assertThat(tiered.agent.stat("large").getOnlineBlocks() + tiered.agent.stat("small").getOnlineBlocks()).isZero();
+
+            tiered.run("chmod 600 large; mv small renamed; noise 5000 3 >lost").orFail();
+            tiered.archive();
+            bucket.delete(List.of(tiered.agent.copyOf("lost").object(), tiered.agent.copyOf("large").object()));
+            var failed = tryPull();
+            assertThat(failed.code()).isEqualTo(1);
+            assertThat(failed.err()).contains("cannot read lost").doesNotContain("large");
+            sites.shell("diff -r 9/plain target/copy; cp -a 9/plain/small 9/plain/lost");
+            assertThat(sites.cairn("compare", "--recall", "9/plain", tiered.mount).out()).contains("unverified lost: in the copy");
+            tiered.run("rm lost").orFail();
+            assertThat(tryPull().orFail().out()).contains("\"content_bytes\": 0,");
+        }
+    }
+
+    @Test
+    void a_tier_of_the_mirror_copies_the_pulled_files() throws Exception {
+        try (var tiered = new TieredVolume(sites.dir, 9, new MemoryBucket())) {
+            mirror = tiered.mount.resolve("copy");
+            pull();
+            tiered.agent.copy();
+            assertThat(tiered.agent.copyOf("copy/large")).isNotNull();
+        }
+    }
+
+    @Test
+    void paths_may_be_longer_than_the_kernel_takes() {
+        sites.shell("cd source; for n in $(seq 20); do name=$(printf %0250d $n); mkdir $name; cd $name; done; echo 1 >a; ln a b");
+        tryPull().orFail();
+        sites.shell("cd source; for n in $(seq 20); do cd 0*; done; echo 2 >>a; mv a c");
+        tryPull().orFail();
+        assertThat(sites.overSsh("mirror", "verify", mirror).orFail().out()).contains("23 files");
+    }
+}

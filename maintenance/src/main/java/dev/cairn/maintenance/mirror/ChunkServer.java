@@ -1,0 +1,106 @@
+package dev.cairn.maintenance.mirror;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.block.Threads;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.Libc;
+import dev.cairn.maintenance.compare.ContentDigest;
+import dev.cairn.maintenance.compare.FileHandle;
+import dev.cairn.maintenance.compare.Pipeline;
+import dev.cairn.maintenance.compare.TreePaths;
+import dev.cairn.proto.MirrorFrame;
+import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.util.ArrayList;
+import java.util.concurrent.ExecutorService;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/// Answers a mirror's reads in their order. Several servers take turns with the files, so that the waits for disks and tiers overlap,
+/// while each file is read in sequence.
+@NullMarked
+final class ChunkServer implements AutoCloseable {
+    private static final int SERVERS = 4;
+    private static final int CHUNKS_AHEAD = 64;
+    private final ExecutorService thread = Threads.pool("cairn-mirror-read", 1);
+    private final MemorySegment buffer = Arena.ofAuto().allocate(FrameRules.CHUNK_BYTES, Sizes.BLOCK_BYTES);
+    private final SnapshotTree snapshot;
+    private final ConfinedTree tree;
+    private ByteString openPath = ByteString.EMPTY;
+    private @Nullable FileHandle open;
+
+    private ChunkServer(SnapshotTree snapshot) throws IOException {
+        this.snapshot = snapshot;
+        tree = new ConfinedTree(snapshot.top);
+    }
+
+    static void serve(SnapshotTree snapshot, FrameReader in, FrameWriter out) throws IOException {
+        try (var chunks = new Pipeline<MirrorFrame.Chunk>("cairn-mirror-requests", CHUNKS_AHEAD, into -> dispatch(snapshot, in, into))) {
+            for (MirrorFrame.Chunk chunk; (chunk = chunks.next()) != null; ) {
+                out.write(MirrorFrame.newBuilder().setChunk(chunk));
+                if (!chunks.isReady()) {
+                    out.flush();
+                }
+            }
+        }
+    }
+
+    private static void dispatch(SnapshotTree snapshot, FrameReader in, Pipeline<MirrorFrame.Chunk> into) throws IOException {
+        var servers = new ArrayList<ChunkServer>();
+        try {
+            while (servers.size() < SERVERS) {
+                servers.add(new ChunkServer(snapshot));
+            }
+            while (in.poll(MirrorFrame.BodyCase.END) == null) {
+                var read = in.expect(MirrorFrame.BodyCase.READ).getRead();
+                var server = servers.get(Math.floorMod(read.getPath().hashCode(), SERVERS));
+                into.addLater(server.thread.submit(() -> server.answer(read)));
+            }
+        } finally {
+            servers.forEach(ChunkServer::close);
+        }
+    }
+
+    private MirrorFrame.Chunk answer(MirrorFrame.Read read) {
+        var chunk = MirrorFrame.Chunk.newBuilder();
+        try {
+            var bytes = file(read.getPath()).read(buffer, read.getOffset(), read.getLength());
+            if (!read.getUnlessSha256().isEmpty() && read.getUnlessSha256().equals(ContentDigest.sha256(bytes.asByteBuffer()))) {
+                return chunk.setSame(true).build();
+            }
+            return chunk.setData(ByteString.copyFrom(bytes.asByteBuffer())).build();
+        } catch (IOException e) {
+            return chunk.setUnreadable(FileHandle.reason(e)).build();
+        }
+    }
+
+    private FileHandle file(ByteString path) throws IOException {
+        if (open == null || !openPath.equals(path)) {
+            closeFile();
+            try (var file = tree.open(TreePaths.text(path), HeldFile.REGULAR)) {
+                // The page cache is of use only for its readahead.
+                boolean readsAhead = file.status().bytes() > FrameRules.CHUNK_BYTES
+                        && snapshot.view.stat(file.status().ino()).getOfflineBlocks() == 0;
+                open = new FileHandle(file.path(), readsAhead ? Libc.O_RDONLY : FileHandle.UNCACHED);
+                openPath = path;
+            }
+        }
+        return open;
+    }
+
+    private void closeFile() {
+        if (open != null) {
+            open.close();
+            open = null;
+        }
+    }
+
+    @Override
+    public void close() {
+        thread.close();
+        closeFile();
+        tree.close();
+    }
+}

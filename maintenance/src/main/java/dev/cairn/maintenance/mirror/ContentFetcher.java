@@ -1,0 +1,155 @@
+package dev.cairn.maintenance.mirror;
+
+import dev.cairn.block.Poll;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.TreeCalls;
+import dev.cairn.maintenance.compare.ExtentMap;
+import dev.cairn.maintenance.compare.FileHandle;
+import dev.cairn.maintenance.compare.Pipeline;
+import dev.cairn.maintenance.compare.Sequence;
+import dev.cairn.maintenance.compare.TreePaths;
+import dev.cairn.proto.MirrorFrame;
+import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Objects;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/// Brings the contents of a plan into the staging area. The mirror's directory stays as it is, so this may end at any point.
+@NullMarked
+final class ContentFetcher {
+    /// Enough to fill a long link with small files.
+    private static final int REQUESTS_AHEAD = 1024;
+    private static final int NAMED_FAILURES_MAX = 20;
+    private static final long SPACE_CHECK_BYTES = 4 << 20;
+    /// The blocks of deleted files and snapshots come back in the background.
+    private static final Poll SPACE = new Poll(Duration.ofSeconds(5), Duration.ofMillis(200));
+    private final MirrorTarget target;
+    private final FrameReader in;
+    private final PullObserver observer;
+    private final MemorySegment buffer = Arena.ofAuto().allocate(FrameRules.CHUNK_BYTES);
+    private @Nullable FileHandle file;
+    private @Nullable Path madeDirectory;
+    private long writtenUpTo;
+    private boolean isUnreadable;
+    private long unreadableFiles;
+    private String firstUnreadable = "";
+    private long contentBytes;
+    private long allowedBytes;
+
+    ContentFetcher(MirrorTarget target, FrameReader in, PullObserver observer) {
+        this.target = target;
+        this.in = in;
+        this.observer = observer;
+    }
+
+    /// Returns the bytes of contents that have travelled.
+    long fetch(SourceLink link, FrameWriter out, long totalBytes) throws IOException {
+        try (var expected = new Pipeline<ChunkRequester.Expected>("cairn-mirror-ask", REQUESTS_AHEAD,
+                into -> new ChunkRequester(target, out, into).run())) {
+            try {
+                receiveAll(expected, totalBytes);
+            } catch (IOException | RuntimeException | Error e) {
+                link.close();
+                closeFile();
+                throw e;
+            }
+        }
+        if (unreadableFiles > 0) {
+            throw new IOException("the source cannot read %s%s: mend or delete that there, and pull again"
+                    .formatted(firstUnreadable, unreadableFiles == 1 ? "" : " and " + (unreadableFiles - 1) + " more"));
+        }
+        return contentBytes;
+    }
+
+    private void receiveAll(Sequence<ChunkRequester.Expected> expected, long totalBytes) throws IOException {
+        long doneBytes = 0;
+        for (ChunkRequester.Expected next; (next = expected.next()) != null; ) {
+            try {
+                doneBytes += switch (next) {
+                    case ChunkRequester.Answer answer -> receive(answer);
+                    case ChunkRequester.EndOfFile end -> finish(end);
+                };
+            } catch (IOException e) {
+                throw new IOException("while fetching " + TreePaths.shown(next.transfer().path()) + ": " + FileHandle.reason(e), e);
+            }
+            observer.progress(PullObserver.Step.FETCHING, doneBytes, totalBytes);
+        }
+    }
+
+    private long receive(ChunkRequester.Answer answer) throws IOException {
+        var chunk = in.expect(MirrorFrame.BodyCase.CHUNK).getChunk();
+        if (chunk.hasUnreadable()) {
+            noteUnreadable(TreePaths.shown(answer.transfer().path()) + " (" + FrameRules.printable(chunk.getUnreadable()) + ")");
+        } else if (!chunk.getSame() || !answer.mayBeSame()) {
+            FrameRules.require(chunk.getData().size() == answer.length(), "a chunk has the wrong length");
+            requireRoom(answer.length());
+            chunk.getData().copyTo(buffer.asByteBuffer());
+            open(answer.transfer()).write(buffer.asSlice(0, answer.length()), answer.offset());
+            writtenUpTo = answer.offset() + answer.length();
+            contentBytes += answer.length();
+        }
+        return answer.length();
+    }
+
+    /// The other files are still fetched, so that the next pull has little left to do.
+    private void noteUnreadable(String what) {
+        if (!isUnreadable && ++unreadableFiles <= NAMED_FAILURES_MAX) {
+            firstUnreadable = unreadableFiles == 1 ? what : firstUnreadable;
+            observer.note("the source cannot read " + what);
+        }
+        isUnreadable = true;
+    }
+
+    private void requireRoom(int bytes) throws IOException {
+        if (allowedBytes < bytes) {
+            long neededBytes = StagingArea.RESERVE_BYTES + SPACE_CHECK_BYTES;
+            if (target.volume.freeBytes() < neededBytes && !SPACE.until(() -> {
+                target.volume.sync();
+                return target.volume.freeBytes() >= neededBytes;
+            })) {
+                throw new IOException("the mirror's volume is full: enlarge it, or delete old snapshots here or files at the source");
+            }
+            allowedBytes = SPACE_CHECK_BYTES;
+        }
+        allowedBytes -= ExtentMap.wholeBlocks(bytes);
+    }
+
+    private FileHandle open(ChunkRequester.Transfer transfer) throws IOException {
+        if (file == null) {
+            if (!Objects.equals(transfer.file().getParent(), madeDirectory)) {
+                madeDirectory = Files.createDirectories(transfer.file().getParent());
+            }
+            file = new FileHandle(transfer.file(), Libc.O_WRONLY | HeldFile.O_CREAT);
+        }
+        return file;
+    }
+
+    private long finish(ChunkRequester.EndOfFile end) throws IOException {
+        var transfer = end.transfer();
+        boolean wasStale = !transfer.file().equals(transfer.finished());
+        if (!isUnreadable && (wasStale || (transfer.isNew() && (file == null || writtenUpTo != transfer.size())))) {
+            open(transfer).setSize(transfer.size());
+        }
+        if (!isUnreadable && wasStale) {
+            // The new name vouches for all blocks, so no write may have been lost.
+            target.volume.sync();
+            FileHandle.require(TreeCalls.rename(transfer.file(), transfer.finished(), true));
+        }
+        closeFile();
+        isUnreadable = false;
+        return end.skippedBytes();
+    }
+
+    private void closeFile() {
+        if (file != null) {
+            file.close();
+            file = null;
+        }
+    }
+}

@@ -1,0 +1,140 @@
+package dev.cairn.maintenance.mirror;
+
+import dev.cairn.maintenance.compare.ContentDigest;
+import dev.cairn.maintenance.compare.TreePaths;
+import dev.cairn.maintenance.compare.TreeScan;
+import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.MirrorMoment;
+import dev.cairn.proto.MirrorRecord;
+import dev.cairn.proto.ScannedFile;
+import dev.cairn.text.Reason;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.time.Instant;
+import java.util.Optional;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
+import org.jspecify.annotations.NullMarked;
+
+/// Serves one connection of a mirror. The mirror can read one directory's snapshots, and roll the snapshots that its token owns.
+@NullMarked
+public final class MirrorServer {
+    /// Each has two snapshots at most, so a stolen key cannot use up those of the volume.
+    private static final int MIRRORS_MAX = 8;
+    private final MirrorVolume volume;
+    private final String path;
+    private final FrameReader in;
+    private final FrameWriter out;
+
+    /// @param path of the served directory, from the volume's root
+    public MirrorServer(MirrorVolume volume, String path, InputStream in, OutputStream out) {
+        this.volume = volume;
+        this.path = path;
+        this.in = new FrameReader(in);
+        this.out = new FrameWriter(out);
+    }
+
+    /// Returns false after it has told the mirror of a failure.
+    ///
+    /// @param served the directory as the command line names it
+    /// @param advice completes the commands in a message
+    public boolean serve(String served, UnaryOperator<String> advice) throws IOException {
+        out.send(MirrorFrame.newBuilder().setHello(MirrorFrame.Hello.newBuilder().setProtocol(FrameRules.PROTOCOL)
+                .setFsid(volume.fsid()).setServed(TreePaths.bytes(served)).setPath(TreePaths.bytes(path))));
+        try {
+            var begin = in.expect(MirrorFrame.BodyCase.BEGIN).getBegin();
+            if (begin.hasVerify()) {
+                verify(begin);
+            } else {
+                pull(begin);
+            }
+            out.sendEnd();
+            return true;
+        } catch (IOException e) {
+            out.send(MirrorFrame.newBuilder().setFailure(advice.apply(Reason.of(e))));
+            return false;
+        }
+    }
+
+    private MirrorRecord.Builder recordOf(MirrorFrame.Begin begin) throws IOException {
+        var token = ContentDigest.sha256(begin.getToken().asReadOnlyByteBuffer());
+        var all = volume.records().stream().filter(record -> !MirrorRules.isTarget(record)).toList();
+        var known = all.stream().filter(record -> record.getName().equals(begin.getName())).findFirst();
+        if (known.isPresent() && !known.get().getTokenSha256().equals(token)) {
+            throw new IOException("another mirror has the name %s: choose another --name, or run 'cairn mirror forget %s DIR' there"
+                    .formatted(begin.getName(), begin.getName()));
+        }
+        if (known.isEmpty() && all.size() >= MIRRORS_MAX) {
+            throw new IOException("the volume has " + MIRRORS_MAX + " mirrors: end one with 'cairn mirror forget NAME DIR' there");
+        }
+        return known.map(MirrorRecord::toBuilder).orElseGet(() ->
+                MirrorRecord.newBuilder().setName(begin.getName()).setTokenSha256(token).setSinceSec(Instant.now().getEpochSecond()));
+    }
+
+    /// The mirror holds the pending moment if only its confirmation was lost.
+    private Optional<MirrorMoment> baseOf(MirrorRecord.Builder record, MirrorFrame.Begin begin) {
+        return Stream.of(record.getHeld(), record.getPending()).filter(moment -> !begin.getBase().isEmpty()
+                && moment.getSnapshot().equals(begin.getBase()) && TreePaths.text(record.getPath()).equals(path)).findFirst();
+    }
+
+    private void pull(MirrorFrame.Begin begin) throws IOException {
+        var record = recordOf(begin);
+        var held = baseOf(record, begin);
+        if (held.isEmpty() && !begin.getBase().isEmpty() && !begin.getResync()) {
+            throw new IOException("the volume does not know the mirror's last pull: one side has gone back to another history, or "
+                    + "the mirror was forgotten. The mirror may have the newer files; --resync makes it equal to the source");
+        }
+        held.ifPresentOrElse(record::setHeld, record::clearHeld);
+        // The record comes first, so that no snapshot is ever without one.
+        var name = MirrorRules.sourceSnapshot(begin.getName(), ThreadLocalRandom.current().nextLong());
+        volume.save(record.setWarnAfterSec(begin.getWarnAfterSec()).setPath(TreePaths.bytes(path))
+                .setPending(MirrorMoment.newBuilder().setSnapshot(name).setCreatedSec(Instant.now().getEpochSecond())).build());
+        volume.deleteSourceSnapshots(begin.getName(), record.getHeld().getSnapshot());
+        var baseInfo = begin.getListAll() ? null : volume.snapshot(record.getHeld().getSnapshot());
+        try (var now = new SnapshotTree(volume, volume.createSnapshot(name), path);
+             var base = baseInfo == null ? null : new SnapshotTree(volume, baseInfo, path);
+             var changes = new ChangeSender(now, out)) {
+            var comparable = base != null && base.ino() == now.ino() ? base : null;
+            out.send(MirrorFrame.newBuilder().setOffer(MirrorFrame.Offer.newBuilder().setSnapshot(name)
+                    .setListsAll(comparable == null).setCaveat(now.info.getCaveat())));
+            if (comparable == null) {
+                changes.sendAll();
+            } else {
+                changes.sendSince(comparable, volume);
+            }
+            out.sendEnd();
+            ChunkServer.serve(now, in, out);
+        }
+        in.expect(MirrorFrame.BodyCase.DONE);
+        confirm(recordOf(begin), name);
+    }
+
+    /// A later connection may have taken over meanwhile.
+    private void confirm(MirrorRecord.Builder record, String snapshot) throws IOException {
+        if (record.getPending().getSnapshot().equals(snapshot)) {
+            var former = record.getHeld().getSnapshot();
+            volume.save(record.setHeld(record.getPending()).clearPending().build());
+            if (volume.snapshot(former) != null) {
+                volume.deleteSnapshot(former);
+            }
+        }
+    }
+
+    private void verify(MirrorFrame.Begin begin) throws IOException {
+        var info = baseOf(recordOf(begin), begin).isEmpty() ? null : volume.snapshot(begin.getBase());
+        if (info == null) {
+            throw new IOException("the snapshot of the last pull is gone: pull, and verify again");
+        }
+        try (var tree = new SnapshotTree(volume, info, TreePaths.join(path, TreePaths.text(begin.getVerify().getBelow())));
+             var scan = new TreeScan(tree.top, begin.getVerify().getRecall(), TreeScan.JOBS_DEFAULT)) {
+            for (ScannedFile file; (file = scan.next()) != null; ) {
+                out.write(MirrorFrame.newBuilder().setScanned(file));
+                if (!scan.isReady()) {
+                    out.flush();
+                }
+            }
+        }
+    }
+}

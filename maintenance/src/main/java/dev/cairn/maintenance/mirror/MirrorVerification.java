@@ -1,0 +1,48 @@
+package dev.cairn.maintenance.mirror;
+
+import dev.cairn.maintenance.compare.Comparison;
+import dev.cairn.maintenance.compare.TreePaths;
+import dev.cairn.maintenance.compare.TreeScan;
+import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.MirrorMoment;
+import dev.cairn.proto.MirrorRecord;
+import dev.cairn.proto.ScannedFile;
+import dev.cairn.proto.TreesCompared;
+import java.io.IOException;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/// Compares the two snapshots of the last pull. It uses neither the diff nor a recorded checksum, and only digests travel.
+@NullMarked
+public final class MirrorVerification {
+    private MirrorVerification() {}
+
+    /// @param below a directory of the mirror, or empty for all of it
+    public static TreesCompared run(MirrorTarget target, String below, boolean recalls, SourceLink.Dialer dialer, Comparison comparison)
+            throws IOException {
+        var record = target.record();
+        var snapshot = target.heldSnapshot();
+        if (snapshot == null) {
+            throw new IOException("the mirror has no snapshot of a finished pull: pull, and verify again");
+        }
+        if (record.getPhase() == MirrorRecord.Phase.IDLE) {
+            target.requireUnchanged("a pull with --resync takes them back");
+        }
+        try (var link = dialer.connect(); var tree = target.in(snapshot, below);
+             var scan = new TreeScan(tree.top, recalls, TreeScan.JOBS_DEFAULT)) {
+            var in = new FrameReader(link.input());
+            SourceAddress.parse(record.getSource()).greet(in, target, false);
+            new FrameWriter(link.output()).send(MirrorFrame.newBuilder().setBegin(MirrorFrame.Begin.newBuilder().setName(record.getName())
+                    .setToken(target.staging.token()).setBase(record.getHeld().getSnapshot()).setWarnAfterSec(record.getWarnAfterSec())
+                    .setVerify(MirrorFrame.Verify.newBuilder().setBelow(TreePaths.bytes(below)).setRecall(recalls))));
+            return comparison.run(
+                    () -> in.poll(MirrorFrame.BodyCase.END) != null ? null : in.expect(MirrorFrame.BodyCase.SCANNED).getScanned(),
+                    () -> below.isEmpty() ? asPromoted(scan.next(), record.getHeld()) : scan.next());
+        }
+    }
+
+    private static @Nullable ScannedFile asPromoted(@Nullable ScannedFile file, MirrorMoment held) {
+        return file == null || !file.getPath().isEmpty() ? file
+                : file.toBuilder().setMetadata(MetadataWriter.withAccess(file.getMetadata(), held.getTop())).build();
+    }
+}

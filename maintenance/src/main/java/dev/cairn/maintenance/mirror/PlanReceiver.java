@@ -1,0 +1,125 @@
+package dev.cairn.maintenance.mirror;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.maintenance.compare.Metadata;
+import dev.cairn.maintenance.compare.SpillMap;
+import dev.cairn.maintenance.compare.TreePaths;
+import dev.cairn.maintenance.compare.TreeWalk;
+import dev.cairn.proto.FileMetadata;
+import dev.cairn.proto.MirrorEntry;
+import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.MirrorPulled;
+import java.io.IOException;
+import org.jspecify.annotations.NullMarked;
+
+/// Stores the source's description as the plan. A list of all files is first matched with what the target has at the same paths.
+@NullMarked
+final class PlanReceiver {
+    private final MirrorTarget target;
+    private final FrameReader in;
+    private final FrameWriter plan;
+    private final MirrorPulled.Builder counts;
+    private FileMetadata top = FileMetadata.getDefaultInstance();
+    private long dataBytes;
+    private boolean walking;
+
+    PlanReceiver(MirrorTarget target, FrameReader in, FrameWriter plan, MirrorPulled.Builder counts) {
+        this.target = target;
+        this.in = in;
+        this.plan = plan;
+        this.counts = counts;
+    }
+
+    FileMetadata top() {
+        return top;
+    }
+
+    /// The size of the ranges to fetch or to compare.
+    long dataBytes() {
+        return dataBytes;
+    }
+
+    void receive(boolean listsAll, PullObserver observer) throws IOException {
+        for (MirrorFrame frame; !listsAll && (frame = in.poll(MirrorFrame.BodyCase.DETACH)) != null; ) {
+            store(frame.getDetach());
+        }
+        walking = listsAll;
+        try (var walk = new TreeWalk(target.top, ""); var claims = new SpillMap()) {
+            var previous = "";
+            for (long count = 0; count == 0 || in.poll(MirrorFrame.BodyCase.END) == null; count++) {
+                var entry = in.expect(MirrorFrame.BodyCase.ENTRY).getEntry();
+                var path = TreePaths.text(entry.getPath());
+                FrameRules.require(count == 0 ? path.isEmpty() && Metadata.type(entry.getMetadata()) == HeldFile.DIRECTORY
+                        : TreePaths.ORDER.compare(previous, path) < 0, "the names are out of order");
+                ConfinedTree.requireOrdinary(target.top, path);
+                top = count == 0 ? entry.getMetadata() : top;
+                previous = path;
+                while (walking && TreePaths.ORDER.compare(walk.path(), path) < 0) {
+                    remove(walk);
+                }
+                store(walking && walk.path().equals(path) ? match(entry, walk, claims) : entry);
+                observer.progress(PullObserver.Step.LISTING, count, 0);
+            }
+            while (walking) {
+                remove(walk);
+            }
+        }
+        plan.sendEnd();
+    }
+
+    private void remove(TreeWalk walk) throws IOException {
+        store(MirrorFrame.Detach.newBuilder().setPath(TreePaths.bytes(walk.path())).build());
+        walking = walk.advance();
+    }
+
+    private MirrorEntry match(MirrorEntry entry, TreeWalk walk, SpillMap claims) throws IOException {
+        if (!canKeep(entry, walk.file(), claims)) {
+            remove(walk);
+            return entry;
+        }
+        if (walk.file().isDirectory()) {
+            walk.enter();
+        }
+        walking = walk.advance();
+        return entry.toBuilder().setOrigin(MirrorEntry.Origin.KEPT).setBasis(entry.getPath()).build();
+    }
+
+    /// @param claims from each of the target's inodes with several names to the path of the one source file that it will be
+    private boolean canKeep(MirrorEntry entry, HeldFile file, SpillMap claims) throws IOException {
+        var wanted = entry.getMetadata();
+        var status = file.status();
+        if (status.type() != Metadata.type(wanted) || status.rdev() != wanted.getRdev()
+                || (status.type() == HeldFile.SYMLINK && !wanted.getTarget().equals(ByteString.copyFrom(file.linkTarget())))) {
+            return false;
+        }
+        var key = Long.toString(status.ino());
+        if (entry.getOrigin() == MirrorEntry.Origin.LINKED) {
+            return TreePaths.text(entry.getLinkTo()).equals(claims.get(key));
+        }
+        return file.isDirectory() || status.links() < 2
+                || (!target.hasNameOutside(status.ino()) && claims.putIfAbsent(key, TreePaths.text(entry.getPath())) == null);
+    }
+
+    private void store(MirrorFrame.Detach detach) throws IOException {
+        ConfinedTree.requireOrdinary(target.top, TreePaths.text(detach.getPath()));
+        plan.write(MirrorFrame.newBuilder().setDetach(detach));
+        counts.setRemoved(counts.getRemoved() + (detach.getMove() == 0 ? 1 : 0));
+    }
+
+    private void store(MirrorEntry entry) throws IOException {
+        plan.write(MirrorFrame.newBuilder().setEntry(entry));
+        switch (entry.getOrigin()) {
+            case NEW, LINKED -> counts.setCreated(counts.getCreated() + 1);
+            case MOVED -> counts.setMoved(counts.getMoved() + 1);
+            case KEPT, UNRECOGNIZED -> { }
+        }
+        long end = 0;
+        for (MirrorFrame.Range range; (range = in.nextRange()) != null; end = range.getTo()) {
+            FrameRules.require(!entry.getVersion().isEmpty() && range.getFrom() >= end && range.getTo() <= entry.getMetadata().getSize(),
+                    "a range does not fit its file");
+            plan.write(MirrorFrame.newBuilder().setRange(range));
+            dataBytes += range.getHole() ? 0 : range.getTo() - range.getFrom();
+        }
+    }
+}

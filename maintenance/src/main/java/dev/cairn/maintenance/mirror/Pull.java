@@ -1,0 +1,193 @@
+package dev.cairn.maintenance.mirror;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.ProcFiles;
+import dev.cairn.maintenance.compare.TreePaths;
+import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.MirrorMoment;
+import dev.cairn.proto.MirrorPulled;
+import dev.cairn.proto.MirrorRecord;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.text.Reason;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.concurrent.ThreadLocalRandom;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/// Brings a mirror to a new snapshot of its source.
+@NullMarked
+public final class Pull {
+    private static final String RESYNC = "--resync keeps the present files in a snapshot, and makes the directory equal to the source";
+
+    /// @param name null keeps the mirror's name, or makes one up
+    public record Options(SourceAddress source, @Nullable String name, boolean resync, Duration warnAfter, int keepLast, int keepDaily) {}
+
+    private final MirrorTarget target;
+    private final MirrorVolume volume;
+    private final Options options;
+    private final PullObserver observer;
+    private final MirrorPulled.Builder result = MirrorPulled.newBuilder();
+
+    public Pull(MirrorTarget target, Options options, PullObserver observer) {
+        this.target = target;
+        this.options = options;
+        this.observer = observer;
+        volume = target.volume;
+    }
+
+    public MirrorPulled run(SourceLink.Dialer dialer) throws IOException {
+        // Fewer snapshots may be the operator's answer to a full volume. A promoted mirror keeps all.
+        if (!isPromoted()) {
+            expire();
+        }
+        if (target.isApplying() && !options.resync) {
+            target.applyPlan(observer, RESYNC);
+        }
+        requireKnownContents();
+        try (var link = dialer.connect()) {
+            pull(link);
+        }
+        expire();
+        return result.setName(target.record().getName()).setSnapshot(target.record().getHeld().getLocalSnapshot()).build();
+    }
+
+    /// Keeps the cause for `status`.
+    public void recordFailure(String why) throws IOException {
+        Files.write(target.staging.failure(), why.getBytes(UTF_8));
+    }
+
+    private boolean isPromoted() {
+        return target.record().getPhase() == MirrorRecord.Phase.PROMOTING || target.record().getPhase() == MirrorRecord.Phase.PROMOTED;
+    }
+
+    private void requireKnownContents() throws IOException {
+        if (options.resync || target.record().getPhase() == MirrorRecord.Phase.ABANDONED) {
+            return;
+        }
+        if (isPromoted()) {
+            throw new IOException("this mirror has been promoted: disable its timer. Otherwise " + RESYNC);
+        }
+        if (!target.record().hasHeld() && !target.isEmpty()) {
+            throw new IOException("the directory is not empty, and is no mirror: name a new one. Otherwise " + RESYNC);
+        }
+        target.requireUnchanged(RESYNC);
+    }
+
+    private void pull(SourceLink link) throws IOException {
+        var in = new FrameReader(link.input());
+        var out = new FrameWriter(link.output());
+        var hello = options.source.greet(in, target, options.resync || !target.record().hasHeld());
+        var token = target.staging.token();
+        register();
+        var record = target.record();
+        boolean trustsDirectory = !options.resync && record.getPhase() == MirrorRecord.Phase.IDLE && target.heldSnapshot() != null;
+        var moment = MirrorMoment.newBuilder().setCreatedSec(Instant.now().getEpochSecond());
+        out.send(MirrorFrame.newBuilder().setBegin(MirrorFrame.Begin.newBuilder().setName(record.getName()).setToken(token)
+                .setBase(record.getHeld().getSnapshot()).setListAll(!trustsDirectory).setResync(options.resync)
+                .setWarnAfterSec(record.getWarnAfterSec())));
+        var offer = in.expect(MirrorFrame.BodyCase.OFFER).getOffer();
+        FrameRules.require(trustsDirectory || offer.getListsAll(), "it has only changes, and the mirror has no base");
+        explain(offer);
+        var plan = receivePlan(in, offer.getListsAll());
+        result.setContentBytes(new ContentFetcher(target, in, observer).fetch(link, out, plan.dataBytes()));
+
+        requireKnownContents();
+        if (!trustsDirectory && !target.isEmpty()) {
+            var saved = volume.createSnapshot("before-resync-" + record.getName() + "-" + nextSnapshotNr());
+            observer.note("snapshot " + saved.getName() + " has the directory's former files, until you delete it");
+        }
+        moment.setSnapshot(offer.getSnapshot()).setTop(MetadataWriter.accessOf(plan.top()))
+                .setLocalSnapshot(MirrorRules.targetSnapshot(record.getName(), nextSnapshotNr()));
+        target.save(record.toBuilder().setPhase(MirrorRecord.Phase.DETACHING).setPending(moment).setListsAll(offer.getListsAll())
+                .setSource(options.source.toString()).setSourceFsid(hello.getFsid()).setPath(hello.getPath()));
+        target.applyPlan(observer, RESYNC);
+        confirm(in, out);
+        result.setComparedAll(offer.getListsAll()).setReceivedBytes(in.bytes()).setSentBytes(out.bytes());
+    }
+
+    private void register() throws IOException {
+        var record = target.record().toBuilder().setWarnAfterSec(options.warnAfter.toSeconds());
+        if (record.getName().isEmpty()) {
+            // The suffix tells two mirrors on one machine apart.
+            var host = ProcFiles.hostName().replaceAll("\\..*|^[^A-Za-z0-9]+|[^A-Za-z0-9-]", "");
+            record.setName("%.24s-%04x".formatted(host.isEmpty() ? "host" : host, ThreadLocalRandom.current().nextInt(1 << 16)))
+                    .setSinceSec(Instant.now().getEpochSecond()).setSource(options.source.toString());
+        }
+        if (options.name != null && !options.name.equals(record.getName())) {
+            if (record.hasHeld() && !options.resync) {
+                throw new IOException("this mirror's name is " + record.getName() + ": leave --name out");
+            }
+            record.setName(options.name);
+        }
+        requireSeparate(record.getName());
+        // A rename cannot cross the border of a project.
+        try (var staging = HeldFile.open(target.staging.dir)) {
+            target.setProject(staging.status().ino(), target.project());
+        }
+        target.save(target.isApplying() ? record.setPhase(MirrorRecord.Phase.ABANDONED) : record);
+    }
+
+    private void requireSeparate(String name) throws IOException {
+        for (var other : volume.records()) {
+            if (!MirrorRules.isTarget(other) || other.getDir() == target.record().getDir()) {
+                continue;
+            }
+            var path = other.getPhase() == MirrorRecord.Phase.PROMOTED ? null : MirrorTarget.pathOf(volume, other);
+            if (path != null && (TreePaths.relative(path, target.path) != null || TreePaths.relative(target.path, path) != null)) {
+                throw new IOException("the directory overlaps that of mirror " + other.getName() + ": name one beside it");
+            }
+            if (other.getName().equals(name)) {
+                throw new IOException("this volume has a mirror named " + name + " already: choose another --name");
+            }
+        }
+    }
+
+    private void explain(MirrorFrame.Offer offer) {
+        if (offer.getListsAll() && target.record().hasHeld() && !options.resync) {
+            observer.note("the two sides have lost their common base, so all files are compared, and only differences are sent");
+        }
+        if (!offer.getCaveat().isEmpty()) {
+            observer.note("the source's snapshot has a caveat: " + FrameRules.printable(offer.getCaveat()));
+        }
+    }
+
+    private PlanReceiver receivePlan(FrameReader in, boolean listsAll) throws IOException {
+        try (var file = Files.newOutputStream(target.staging.plan())) {
+            var receiver = new PlanReceiver(target, in, new FrameWriter(file), result);
+            receiver.receive(listsAll, observer);
+            return receiver;
+        } catch (IOException e) {
+            // Only a plan can tell which staged files are of no use, so those must not keep every plan out.
+            if (volume.freeBytes() < FrameRules.CHUNK_BYTES) {
+                target.staging.clear();
+                throw new IOException("the mirror's volume is full: enlarge it, or delete old snapshots (" + Reason.of(e) + ")", e);
+            }
+            throw e;
+        }
+    }
+
+    private int nextSnapshotNr() throws IOException {
+        return volume.snapshots().stream().mapToInt(SnapshotInfo::getNr).reduce(target.record().getHeld().getLocalNr(), Math::max) + 1;
+    }
+
+    private void confirm(FrameReader in, FrameWriter out) {
+        observer.progress(PullObserver.Step.CONFIRMING, 0, 0);
+        try {
+            out.send(MirrorFrame.newBuilder().setDone(true));
+            in.expect(MirrorFrame.BodyCase.END);
+        } catch (IOException e) {
+            observer.note("the pull is complete, but the source will hear of that only with the next one: " + Reason.of(e));
+        }
+    }
+
+    private void expire() throws IOException {
+        for (var name : MirrorRules.expired(target.record(), volume.snapshots(), options.keepLast, options.keepDaily)) {
+            volume.deleteSnapshot(name);
+        }
+    }
+}

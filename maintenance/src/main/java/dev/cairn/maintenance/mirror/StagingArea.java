@@ -1,0 +1,150 @@
+package dev.cairn.maintenance.mirror;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.block.Poll;
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.TreeCalls;
+import dev.cairn.maintenance.compare.FileHandle;
+import dev.cairn.maintenance.compare.SpillMap;
+import dev.cairn.maintenance.compare.TreeWalk;
+import dev.cairn.proto.MirrorEntry;
+import dev.cairn.transaction.Tx;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.security.SecureRandom;
+import java.time.Duration;
+import org.jspecify.annotations.NullMarked;
+
+/// A mirror's private directory on the target's volume, `.cairn/mirrors/INODE`.
+///
+///     token                     the secret that owns the mirror's snapshots at the source; its lock admits one command
+///     failure                   why the last pull failed
+///     plan                      the frames of the present pull
+///     staged/GROUP/INO.VERSION  contents; each block that is no hole is right for that version of the source's inode
+///     staged/GROUP/INO.stale    contents of some other version, which may save a transfer
+///     moving/NUMBER             a name between its old and its new place
+@NullMarked
+final class StagingArea implements AutoCloseable {
+    /// Patches and the next plan need some room, so contents never take the last of it.
+    static final long RESERVE_BYTES = 16 << 20;
+    private static final int TOKEN_BYTES = 32;
+    private static final String STALE = "stale";
+    final Path dir;
+    private final FileHandle lock;
+
+    StagingArea(MirrorVolume volume, long targetIno) throws IOException {
+        dir = Files.createDirectories(volume.root.resolve(Namespace.TIERS_HOME).resolve("mirrors").resolve(Long.toString(targetIno)),
+                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+        lock = new FileHandle(dir.resolve("token"), Libc.O_RDWR | HeldFile.O_CREAT);
+    }
+
+    boolean tryLock() throws IOException {
+        return lock.tryLock();
+    }
+
+    /// Waits a moment, because `status` tries the lock, and because the kernel reports a close late.
+    void lock() throws IOException {
+        if (!new Poll(Duration.ofSeconds(2), Duration.ofMillis(50)).until(this::tryLock)) {
+            throw new IOException("another pull, verification or promotion of this mirror is running: wait for it, or stop it");
+        }
+    }
+
+    ByteString token() throws IOException {
+        var file = dir.resolve("token");
+        if (Files.size(file) == 0) {
+            byte[] token = new byte[TOKEN_BYTES];
+            new SecureRandom().nextBytes(token);
+            Files.write(file, token);
+        }
+        return ByteString.copyFrom(Files.readAllBytes(file));
+    }
+
+    Path failure() {
+        return dir.resolve("failure");
+    }
+
+    Path plan() {
+        return dir.resolve("plan");
+    }
+
+    FrameReader readPlan() throws IOException {
+        return new FrameReader(Files.newInputStream(plan()));
+    }
+
+    Path moving(long move) {
+        return dir.resolve("moving/" + move);
+    }
+
+    Path staged(MirrorEntry entry) {
+        return staged(entry.getIno(), entry.getVersion());
+    }
+
+    /// A directory for each inode group keeps together at the target what is together at the source.
+    private Path staged(long ino, String version) {
+        return dir.resolve("staged/" + ino / Tx.GROUP_INODES + "/" + ino + "." + version);
+    }
+
+    Path stale(MirrorEntry entry) {
+        return staged(entry.getIno(), STALE);
+    }
+
+    /// Deletes what earlier attempts have staged and the present plan has no use for. Returns whether there were such attempts.
+    boolean prune() throws IOException {
+        remove("moving");
+        if (!Files.exists(dir.resolve("staged"))) {
+            return false;
+        }
+        try (var versions = new SpillMap(); var plan = readPlan(); var top = HeldFile.open(dir.resolve("staged"));
+             var walk = new TreeWalk(top, "staged")) {
+            for (MirrorEntry entry; (entry = plan.nextEntry()) != null; ) {
+                if (!entry.getVersion().isEmpty()) {
+                    versions.put(Long.toString(entry.getIno()), entry.getVersion());
+                }
+            }
+            do {
+                if (walk.file().isDirectory()) {
+                    walk.enter();
+                } else {
+                    prune(dir.resolve(walk.path()), versions);
+                }
+            } while (walk.advance());
+        }
+        return true;
+    }
+
+    private static void prune(Path file, SpillMap versions) throws IOException {
+        var ino = file.getFileName().toString().split("\\.", 2)[0];
+        var wanted = versions.get(ino);
+        if (wanted == null) {
+            Files.delete(file);
+        } else if (!file.endsWith(ino + "." + wanted)) {
+            FileHandle.require(TreeCalls.rename(file, file.resolveSibling(ino + "." + STALE), true));
+        }
+    }
+
+    void clearContents() throws IOException {
+        remove("staged");
+        remove("moving");
+    }
+
+    void clear() throws IOException {
+        clearContents();
+        Files.deleteIfExists(plan());
+        Files.deleteIfExists(failure());
+    }
+
+    private void remove(String name) throws IOException {
+        try (var top = HeldFile.open(dir); var tree = new ConfinedTree(top)) {
+            tree.remove(name);
+        }
+    }
+
+    @Override
+    public void close() {
+        lock.close();
+    }
+}

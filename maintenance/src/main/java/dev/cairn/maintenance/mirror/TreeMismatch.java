@@ -1,0 +1,15 @@
+package dev.cairn.maintenance.mirror;
+
+import dev.cairn.maintenance.compare.TreePaths;
+import java.io.IOException;
+import org.jspecify.annotations.NullMarked;
+
+/// A tree is not as a plan or a request takes it to be, so repeating that would not help.
+@NullMarked
+final class TreeMismatch extends IOException {
+    private static final long serialVersionUID = 1;
+
+    TreeMismatch(String path, String what) {
+        super(TreePaths.shown(path) + " " + what);
+    }
+}

@@ -1,0 +1,6 @@
+/// Keeps a directory equal to a snapshot of another volume. Both sides are ordinary programs on a mount: docs/design/mirror.md.
+///
+/// At the source, [MirrorServer] makes the snapshot, [ChangeSender] and [ChangedRanges] describe it, and [ChunkServer] reads it.
+/// At the target, a [Pull] stores the plan ([PlanReceiver]), gets the contents into a [StagingArea] ([ContentFetcher]), and only then
+/// changes the directory ([PlanApplier]). Neither side trusts the other: see [FrameRules] and [ConfinedTree].
+package dev.cairn.maintenance.mirror;

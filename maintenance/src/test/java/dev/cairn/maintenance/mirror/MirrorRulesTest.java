@@ -1,0 +1,24 @@
+package dev.cairn.maintenance.mirror;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.proto.MirrorMoment;
+import dev.cairn.proto.MirrorRecord;
+import dev.cairn.proto.SnapshotInfo;
+import java.util.ArrayList;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+class MirrorRulesTest {
+    @Test
+    void the_last_pulls_and_the_last_one_of_each_day_stay_and_so_do_all_other_snapshots() {
+        var all = new ArrayList<SnapshotInfo>();
+        Stream.of("monday", "pulled-far-1-1").forEach(name -> all.add(SnapshotInfo.newBuilder().setName(name).setNr(99).build()));
+        for (int nr = 1; nr <= 9; nr++) {
+            all.add(SnapshotInfo.newBuilder().setName("pulled-far-" + nr).setNr(nr).setCreatedSeconds((nr - 1) * 8L * 3600).build());
+        }
+        var record = MirrorRecord.newBuilder().setName("far").setHeld(MirrorMoment.newBuilder().setLocalNr(2)).build();
+        assertThat(MirrorRules.expired(record, all, 2, 2))
+                .containsExactly("pulled-far-7", "pulled-far-5", "pulled-far-4", "pulled-far-3", "pulled-far-1");
+    }
+}

@@ -1,0 +1,61 @@
+package dev.cairn.node.cli.files;
+
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.Libc;
+import dev.cairn.maintenance.compare.Comparison;
+import dev.cairn.maintenance.compare.TreeScan;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.proto.TreesCompared;
+import dev.cairn.text.Bytes;
+import java.io.IOException;
+import java.nio.file.Path;
+import org.jspecify.annotations.NullMarked;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "compare",
+        description = {"Proves that two trees are equal, on any file systems.", "",
+                "It reads all contents, and compares names, hard links, owners, modes, mtimes, ACLs and xattrs. It exits with 0 if the",
+                "trees are equal, with 1 if they differ, and with 2 if something is unproven: an unreadable or offline file, a source",
+                "without files, or one tree under two paths."})
+@NullMarked
+final class CompareCommand extends ComparingCommand {
+    private static final int JOBS_MAX = 64;
+
+    @Parameters(index = "0", paramLabel = "SOURCE", description = "The original directory.")
+    Path source = Path.of("");
+
+    @Parameters(index = "1", paramLabel = "COPY", description = "The directory that should equal it.")
+    Path copy = Path.of("");
+
+    @Option(names = {"-j", "--jobs"}, paramLabel = "N", description = "Read so many files of each tree at a time. Default: 4.")
+    int jobs = TreeScan.JOBS_DEFAULT;
+
+    @Override
+    TreesCompared compare(Comparison comparison) throws IOException {
+        if (jobs < 1 || jobs > JOBS_MAX) {
+            throw usage("--jobs wants a number from 1 to " + JOBS_MAX);
+        }
+        if (Libc.effectiveUid() != 0) {
+            progress().warn("only root sees the xattrs named trusted.*, so those are not compared");
+        }
+        try (var sourceTop = open(source); var copyTop = open(copy);
+             var left = new TreeScan(sourceTop, recalls, jobs); var right = new TreeScan(copyTop, recalls, jobs)) {
+            if (sourceTop.status().device() == copyTop.status().device() && sourceTop.status().ino() != copyTop.status().ino()) {
+                progress().warn("both trees are on one file system");
+            }
+            return progress().during(() -> "comparing: %d names, %s".formatted(comparison.names(), Bytes.human(left.readBytes())),
+                    () -> comparison.run(left, right));
+        }
+    }
+
+    private HeldFile open(Path given) throws IOException {
+        var path = environment().absolute(given);
+        if (!stat(path).isDirectory()) {
+            throw new CommandFailure(path + " is no directory");
+        }
+        // The dot follows a symbolic link, and triggers an automount.
+        return HeldFile.open(path.resolve("."));
+    }
+}

@@ -1,0 +1,107 @@
+package dev.cairn.node.cli.files;
+
+import dev.cairn.maintenance.mirror.MirrorRules;
+import dev.cairn.maintenance.mirror.MirrorTarget;
+import dev.cairn.maintenance.mirror.MirrorVolume;
+import dev.cairn.maintenance.mirror.Pull;
+import dev.cairn.maintenance.mirror.SourceAddress;
+import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.proto.MirrorPulled;
+import dev.cairn.text.Ages;
+import dev.cairn.text.Bytes;
+import dev.cairn.text.Reason;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "pull",
+        description = {"Makes a directory equal to a new snapshot of another volume, over ssh.", "",
+                "Only changes travel. The directory changes when all of them have arrived, and a snapshot then holds the new moment.",
+                "After any interruption the next pull goes on. Only root enters the directory until it is promoted."})
+@NullMarked
+final class MirrorPullCommand extends VolumeCommand.Printing {
+    /// A volume has 256 snapshots at most.
+    private static final int KEPT_MAX = 200;
+
+    @Parameters(index = "0", paramLabel = "HOST:PATH", description = "The source: [USER@]HOST, and a mount or a directory in it.")
+    String source = "";
+
+    @Parameters(index = "1", paramLabel = "DIR", description = "A directory of a Cairn volume. For the first pull it is new or empty.")
+    Path dir = Path.of("");
+
+    @Option(names = "--name", paramLabel = "NAME",
+            description = "What both sides call a new mirror. Default: this machine's name with a random suffix.")
+    @Nullable String name;
+
+    @Option(names = "--rate", paramLabel = "SIZE", description = "Receive at most so many bytes a second, such as 10M.")
+    @Nullable String rate;
+
+    @Option(names = "--warn-after", paramLabel = "TIME", description = "The age at which both sides raise mirror-behind. Default: 1 day.")
+    String warnAfter = "1 day";
+
+    @Option(names = "--keep-last", paramLabel = "N", description = "Keep the snapshots of so many pulls. Default: 24.")
+    int keepLast = 24;
+
+    @Option(names = "--keep-daily", paramLabel = "N", description = "Also keep the last snapshot of so many days. Default: 30.")
+    int keepDaily = 30;
+
+    @Option(names = "--resync", description = "Accept another source or history, or a directory with other files. "
+            + "It compares everything, and keeps the former files in a snapshot.")
+    boolean resync;
+
+    @Mixin
+    SshLink.Options ssh = new SshLink.Options();
+
+    @Override
+    public void run() throws IOException {
+        var options = options();
+        long bytesPerSecond = rate == null ? 0 : rate(rate);
+        var path = MirrorCommand.locate(this, dir);
+        Files.createDirectories(path.live());
+        try (var volume = new MirrorVolume(path.root()); var target = MirrorTarget.lock(volume, MirrorCommand.fromRoot(path))) {
+            var observer = new MirrorCommand.Observer(progress());
+            var pull = new Pull(target, options, observer);
+            try {
+                show(progress().during(observer::text,
+                        () -> pull.run(() -> new SshLink(ssh, options.source(), bytesPerSecond, environment()))));
+            } catch (IOException e) {
+                try {
+                    pull.recordFailure(advice().complete(Reason.of(e)));
+                } catch (IOException unrecorded) {
+                    e.addSuppressed(unrecorded);
+                }
+                throw e;
+            }
+        }
+    }
+
+    private Pull.Options options() {
+        if (name != null && !MirrorRules.isName(name)) {
+            throw usage("--name wants up to 32 letters, digits, - and _, beginning with a letter or a digit");
+        }
+        var limit = parsed(() -> Ages.parse(warnAfter), why -> "--warn-after: " + why);
+        if (!MirrorRules.isAgeLimit(limit)) {
+            throw usage("--warn-after wants a time from 1 second to " + MirrorRules.AGE_LIMIT_MAX.toDays() + " days");
+        }
+        if (keepLast < 1 || keepDaily < 0 || keepLast > KEPT_MAX - keepDaily) {
+            throw usage("--keep-last wants 1 or more, --keep-daily 0 or more, and both together " + KEPT_MAX + " at most");
+        }
+        return new Pull.Options(parsed(() -> SourceAddress.parse(source)), name, resync, limit, keepLast, keepDaily);
+    }
+
+    private void show(MirrorPulled pulled) {
+        if (json) {
+            json(pulled);
+            return;
+        }
+        print("names      created %d, moved %d, removed %d", pulled.getCreated(), pulled.getMoved(), pulled.getRemoved());
+        print("received   %s, of which %s are contents", Bytes.human(pulled.getReceivedBytes()), Bytes.human(pulled.getContentBytes()));
+        print("snapshot   %s", pulled.getSnapshot());
+    }
+}

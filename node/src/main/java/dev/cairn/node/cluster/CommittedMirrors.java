@@ -1,0 +1,47 @@
+package dev.cairn.node.cluster;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.feed.Listing;
+import dev.cairn.maintenance.mirror.MirrorRules;
+import dev.cairn.node.status.Condition;
+import dev.cairn.proto.MirrorRecord;
+import dev.cairn.proto.MirrorSummary;
+import dev.cairn.transaction.items.Items;
+import java.io.UncheckedIOException;
+import java.time.Instant;
+import java.util.List;
+import org.jspecify.annotations.NullMarked;
+
+/// Reads the records of the volume's mirrors from committed items, and judges their age. Like [CommittedTiers] it takes no locks.
+@NullMarked
+public final class CommittedMirrors {
+    private CommittedMirrors() {}
+
+    /// A promoted mirror is left out.
+    public static List<MirrorSummary> list(Items items, long nowSeconds) {
+        return Listing.inode(items, Inode.ROOT_INO).stream().flatMap(root -> Xattrs.notes(items, root).stream()
+                        .filter(note -> MirrorRules.isRecord(new String(note.name(), UTF_8)))
+                        .map(note -> parse(Xattrs.committedValue(items, root, note.name()))))
+                .filter(record -> record.getPhase() != MirrorRecord.Phase.PROMOTED)
+                .map(record -> MirrorRules.summary(record, nowSeconds)).toList();
+    }
+
+    private static MirrorRecord parse(byte[] value) {
+        try {
+            return MirrorRecord.parseFrom(value);
+        } catch (InvalidProtocolBufferException e) {
+            throw new UncheckedIOException("the record of a mirror is malformed", e);
+        }
+    }
+
+    public static List<Condition> conditions(List<MirrorSummary> mirrors) {
+        return mirrors.stream().filter(MirrorRules::isBehind).map(mirror -> new Condition(Condition.Name.MIRROR_BEHIND,
+                "mirror %s %s this volume %s".formatted(mirror.getName(), mirror.getRole().equals("source") ? "of" : "on",
+                        mirror.getMomentSec() == 0 ? "has not finished its first pull"
+                                : "has no changes since " + Instant.ofEpochSecond(mirror.getMomentSec())))).toList();
+    }
+}
