@@ -50,11 +50,13 @@ class ClusterHistory extends World {
     boolean onlyEmptyFiles;
     /// As many copies have rotted as the code bears, and machines fail as well. So a read may fail while another copy is out.
     boolean exceedsRedundancy;
+    boolean inProduction;
     Quorum original;
     final Commands commands = new Commands(this);
     private final Operator operator = new Operator(this, commands);
     private final boolean onlyMachine;
     private final boolean rots;
+    private final boolean playsProduction;
     private final boolean practisesARestore;
     private final int diskBytes;
     /// The next write of each of these stamps is garbled on its way.
@@ -69,6 +71,7 @@ class ClusterHistory extends World {
         onlyMachine = seed % 3 == 0;
         practisesARestore = seed % 5 == 3;
         rots = seed % 4 == 2;
+        playsProduction = seed % 7 % 2 == 1 && omission == Omission.NONE;
         diskBytes = seed % 4 == 1 && !onlyMachine ? SMALL_DISK_BYTES : DISK_BYTES;
     }
 
@@ -139,14 +142,23 @@ class ClusterHistory extends World {
     }
 
     void await(String what, BooleanSupplier condition) {
-        if (!within(settlesWithinNanos(), condition)) {
-            throw new Violation(Kind.STUCK, what + ". The mounts wait for "
-                    + machines.stream().filter(Machine::isUp).map(machine -> machine.mount.status().waits()).toList());
+        if (!within(SETTLES_WITHIN_NANOS, condition)) {
+            throw new Violation(Kind.STUCK, what + ". " + describeWaits());
         }
     }
 
-    long settlesWithinNanos() {
-        return SETTLES_WITHIN_NANOS;
+    void awaitRepair(String failure, BooleanSupplier ended) {
+        awaitRepair(failure, original.replay(original.log), ended);
+    }
+
+    @Override
+    String describeWaits() {
+        return "The mounts wait for " + machines.stream().filter(Machine::isUp).map(machine -> machine.mount.status().waits()).toList();
+    }
+
+    /// In three of seven histories, the first machine runs a light program and rolls snapshots from now on, as a site in production does.
+    void perhapsEnterProduction() {
+        inProduction = playsProduction;
     }
 
     boolean hasAllDisksIn(Quorum quorum) {
@@ -166,6 +178,7 @@ class ClusterHistory extends World {
     @Override
     void happen() {
         found();
+        perhapsEnterProduction();
         drillsLeft = DRILLS;
         time.sleep(upTo(3 * SECOND));
         operator.backUp();
@@ -280,7 +293,7 @@ class ClusterHistory extends World {
         }
         time.sleep(nanos + SECOND);
         disk.calm();
-        await("repair does not end", () -> isRepaired(original));
+        awaitRepair("repair does not end", () -> isRepaired(original));
     }
 
     /// What a recovery would find if all power failed now, and the machine with the newest journal never came back.
@@ -329,12 +342,12 @@ class ClusterHistory extends World {
             time.sleep(upTo(5 * SECOND));
             rotten.node.die(true, upTo(3 * SECOND));
         }
-        await("the removal does not end", () -> rotten.node.isUp() && isRepaired(original) && device(partner) == null);
+        awaitRepair("the removal does not end", () -> rotten.node.isUp() && isRepaired(original) && device(partner) == null);
         new StoredFiles(this, original.replay(original.log)).requireReadable(Kind.GOOD_COPY_DROPPED, _ -> false);
         var mount = any(original.running()).mount;
         var complete = new AtomicBoolean();
         mount.spawn(() -> complete.set(mount.scrubber.scrub(device(rotten).getNr())));
-        await("the scrub does not heal the rest", () -> complete.get() && isRepaired(original)
+        awaitRepair("the scrub does not heal the rest", () -> complete.get() && isRepaired(original)
                 && IntStream.of(rotten.cached).noneMatch(cell -> cell < 0));
         count("healed disks");
     }
@@ -352,7 +365,7 @@ class ClusterHistory extends World {
             return;
         }
         awaitFsyncs(last);
-        await("repair does not end", () -> isRepaired(last));
+        awaitRepair("repair does not end", last.replay(last.log), () -> isRepaired(last));
         var files = new StoredFiles(this, last.replay(last.log));
         files.requireReadable(Kind.SILENT_LOSS, path -> ledger.excuses(last.log.contents(), path));
         if (!files.problems().isEmpty()) {

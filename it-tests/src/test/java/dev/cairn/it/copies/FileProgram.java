@@ -28,6 +28,7 @@ import dev.cairn.filesystem.values.Time;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
@@ -47,6 +48,9 @@ import java.util.stream.Stream;
 /// snapshots, and overwrites as on a full volume.
 final class FileProgram {
     static final String ARCHIVED = "archived";
+    private static final String ROLLING = "rolling";
+    private static final int ROLLING_KEPT = 2;
+    private static final int LINES_PER_SNAPSHOT = 4;
     private static final int FILE_CELLS_MAX = 48;
     /// More than a commit carries inline, so that there are runs on the disks, and merges.
     private static final int XATTR_BYTES = 36_000;
@@ -75,6 +79,10 @@ final class FileProgram {
 
     private void work() {
         while (!stopping) {
+            if (world.inProduction && mount.node().nr == 0) {
+                workLightly();
+                continue;
+            }
             long rid = mount.rid();
             var directory = "d" + (world.oneIn(6) ? world.random.nextInt(World.ADDRESSES) : mount.node().nr) + "/";
             var path = directory + "f" + world.random.nextInt(2);
@@ -100,6 +108,42 @@ final class FileProgram {
             world.time.sleep(world.upTo(world.playsParity() ? 3 * SECOND : SECOND));
         }
         hasStopped = true;
+    }
+
+    /// Reads and extends a log each second, without fsync. Then it archives a file, and the snapshots roll on.
+    private void workLightly() {
+        long rid = mount.rid();
+        var path = "d0/log";
+        try {
+            create(path);
+            for (int line = 0; line < LINES_PER_SNAPSHOT; line++) {
+                read(path);
+                write(path, FILE_CELLS_MAX, 1);
+                world.time.sleep(SECOND);
+            }
+            path = "d0/" + ARCHIVED + ledger.newStamp();
+            write(path);
+            fsync(rid);
+            rollSnapshots();
+        } catch (DeviceException | Errno.Failure e) {
+            failed(rid, path, e);
+            world.time.sleep(SECOND);
+        }
+    }
+
+    /// The names come from the server, because the snapshots outlive a program.
+    private void rollSnapshots() {
+        var cut = ChangeSnapshots.newBuilder();
+        cut.getCutBuilder().setName(ROLLING + ledger.newStamp());
+        run(Hold.READ, null, tx -> tx.ask(ServerRequest.newBuilder().setChangeSnapshots(cut)), () -> {});
+        var names = mount.quorum.term.state.snapshots().all().map(SnapshotInfo::getName).filter(name -> name.startsWith(ROLLING))
+                .toList();
+        for (var name : names.subList(0, Math.max(0, names.size() - ROLLING_KEPT))) {
+            var delete = ChangeSnapshots.newBuilder();
+            delete.getDeleteBuilder().setName(name);
+            run(Hold.READ, null, tx -> tx.ask(ServerRequest.newBuilder().setChangeSnapshots(delete)),
+                    () -> world.count("expired snapshots"));
+        }
     }
 
     private void failed(long rid, String path, Exception why) {

@@ -366,11 +366,25 @@ final class History extends World {
     void await(String what, BooleanSupplier condition) {
         for (long end = time.nowNanos() + RECOVERY_NANOS_MAX; !condition.getAsBoolean(); time.sleep(250 * MILLI)) {
             if (time.nowNanos() > end) {
-                throw new Violation(Kind.STUCK, "%s. The mounts wait for %s, and the map is %s".formatted(what,
-                        mounts().stream().map(mount -> mount.io.waits().stream().map(wait -> wait.what()).toList()).toList(),
-                        TextFormat.printer().emittingSingleLine(true).printToString(oracle.map.toMessage())));
+                throw new Violation(Kind.STUCK, what + ". " + describeWaits());
             }
         }
+    }
+
+    void awaitRepair(String failure, BooleanSupplier ended) {
+        awaitRepair(failure, server.state, ended);
+    }
+
+    @Override
+    long preallocatedBlocks() {
+        return oracle.fallocatedBlocks;
+    }
+
+    @Override
+    String describeWaits() {
+        return "The mounts wait for %s, and the map is %s".formatted(
+                mounts().stream().map(mount -> mount.io.waits().stream().map(wait -> wait.what()).toList()).toList(),
+                TextFormat.printer().emittingSingleLine(true).printToString(oracle.map.toMessage()));
     }
 
     /// A destroyed device may not be replaced yet, or there may be no room for that. Its chunks then keep the copies that are leaving.
@@ -402,7 +416,7 @@ final class History extends World {
         faults.calm();
         var commitsBefore = new HashMap<Mount, Integer>();
         mounts().forEach(mount -> commitsBefore.put(mount, mount.programs.commits));
-        await("repair does not end", this::isRepaired);
+        awaitRepair("repair does not end", this::isRepaired);
         var reads = new HashMap<Mount, Boolean>();
         await("a mount does not get on", () -> {
             var mount = nodes.getFirst().mount;

@@ -6,13 +6,10 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ManageCopies;
-import dev.cairn.replication.map.Chunk;
-import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Spread;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.BooleanSupplier;
 
 /// The end of a [History] with parity. The repaired volume meets no more harm than its code promises to bear, so nothing is excused.
 /// The programs work on.
@@ -36,7 +33,7 @@ final class Ordeals {
     }
 
     void happen(Ordeal ordeal) {
-        awaitRest();
+        history.awaitRepair("the planner does not rest", () -> isAtRest() && history.time.nowNanos() > oracle.placedAtNanos + REST_NANOS);
         requireConverted();
         int bearable = oracle.map.chunks(Role.DATA).stream().mapToInt(chunk -> Fragments.lossesToDestroy(chunk.copies()) - 1).min()
                 .orElseThrow();
@@ -55,35 +52,15 @@ final class Ordeals {
         }
     }
 
-    /// On a full volume a conversion takes many tiny rounds. It gets their time as long as it advances.
-    private void awaitRest() {
-        BooleanSupplier rests = () -> isAtRest() && history.time.nowNanos() > oracle.placedAtNanos + REST_NANOS;
-        for (long leastBytes = unconvertedBytes(); !rests.getAsBoolean(); leastBytes = Math.min(leastBytes, unconvertedBytes())) {
-            long beforeBytes = leastBytes;
-            history.await("the planner does not rest", () -> rests.getAsBoolean() || unconvertedBytes() < beforeBytes);
-        }
-    }
-
-    private long unconvertedBytes() {
-        int k = Spread.code(oracle.map.policy()).k();
-        return oracle.map.chunks(Role.DATA).stream().filter(chunk -> chunk.hasOtherCodeThan(k)).mapToLong(Chunk::bytes).sum();
-    }
-
     /// A conversion may wait only for the disks that its code needs, or on a full volume. A second machine with one small disk
     /// makes a volume too full for replicas.
     private void requireConverted() {
         var wanted = Spread.code(oracle.map.policy());
         if (!history.fills && oracle.map.devices().stream().filter(device -> !device.getRemoving()).count() >= wanted.width()) {
-            history.await("the conversion to %s does not end".formatted(wanted),
-                    () -> isAtRest() && (lacksRoom()
+            history.awaitRepair("the conversion to %s does not end".formatted(wanted),
+                    () -> isAtRest() && (!new RepairBudget(history, history.server.state).hasRoomForWantedForm()
                             || oracle.map.chunks(Role.DATA).stream().noneMatch(chunk -> chunk.hasOtherCodeThan(wanted.k()))));
         }
-    }
-
-    private boolean lacksRoom() {
-        var state = history.server.state;
-        var map = state.chunks();
-        return Placement.shortfallBytes(map, state.pools(), new Spread(map.devices(), map.policy(), 0), Long.MAX_VALUE) > 0;
     }
 
     private boolean isAtRest() {
@@ -120,7 +97,7 @@ final class Ordeals {
         var spare = history.newDisk(dead.node, 2 * history.diskBytes());
         spare.open();
         history.order(ManageCopies.newBuilder().addAdd(spare.describe()).addRemove(oracle.device(dead).getNr()));
-        history.await("the rebuild does not end", () -> oracle.device(dead) == null && isAtRest());
+        history.awaitRepair("the rebuild does not end", () -> oracle.device(dead) == null && isAtRest());
         survivors().forEach(oracle.fragments::requireHealed);
         history.count("rebuilds from rot");
     }

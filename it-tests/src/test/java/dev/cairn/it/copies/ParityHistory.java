@@ -64,12 +64,6 @@ final class ParityHistory extends ClusterHistory {
         return true;
     }
 
-    /// Beside programs, a verification of 8+3 takes minutes, and one that has healed rot is repeated.
-    @Override
-    long settlesWithinNanos() {
-        return 720 * SECOND;
-    }
-
     @Override
     void installDisks(List<Machine> members) {
         int count = members.size() * Math.ceilDiv(firstCode.width(), members.size()) + random.nextInt(2);
@@ -145,6 +139,7 @@ final class ParityHistory extends ClusterHistory {
     @Override
     void happen() {
         found();
+        perhapsEnterProduction();
         time.sleep(upTo(6 * SECOND));
         if (!convert(firstCode)) {
             throw new Violation(Kind.STUCK, "%d disks do not get the code %s".formatted(disks.size(), firstCode));
@@ -186,7 +181,7 @@ final class ParityHistory extends ClusterHistory {
             case 1 -> loseAllPower();
             default -> recoverWithout(some(Math.min(code.m(), wanted.m()), disks));
         }
-        await("the conversion to %s does not end".formatted(wanted), () -> isRepaired(original)
+        awaitRepair("the conversion to %s does not end".formatted(wanted), () -> isRepaired(original)
                 && map.chunks(Role.DATA).stream().allMatch(chunk -> hasForm(chunk, wanted)));
         exceedsRedundancy = false;
         committed.forEach(fragments::requireHealed);
@@ -205,13 +200,13 @@ final class ParityHistory extends ClusterHistory {
     private void loseAllPower() {
         var members = original.running();
         members.forEach(machine -> machine.die(true, upTo(2 * SECOND)));
-        await("repair does not end", () -> members.stream().allMatch(Machine::isUp) && isRepaired(original));
+        awaitRepair("repair does not end", () -> members.stream().allMatch(Machine::isUp) && isRepaired(original));
         awaitFsyncs(original);
     }
 
     /// Any m disks may go, or a machine if the code allows that. The disks' journal first has to learn that the repair has ended.
     private void drill() {
-        await("repair does not end", () -> isRepaired(original));
+        awaitRepair("repair does not end", () -> isRepaired(original));
         commands.manage(machines.getFirst(), ManageCopies.newBuilder().setSyncJournal(true));
         for (int left = 3; left > 0; left--) {
             time.sleep(upTo(2 * SECOND));
@@ -228,9 +223,9 @@ final class ParityHistory extends ClusterHistory {
         var mount = any(original.running()).mount;
         var complete = new AtomicBoolean();
         mount.spawn(() -> complete.set(disks.stream().allMatch(disk -> mount.scrubber.scrub(device(disk).getNr()))));
-        await("the scrub does not end", complete::get);
+        awaitRepair("the scrub does not end", complete::get);
         time.sleep(3 * SECOND);
-        await("the scrub's repair does not end", () -> isRepaired(original));
+        awaitRepair("the scrub's repair does not end", () -> isRepaired(original));
         blocks.stream().filter(committed::contains).forEach(fragments::requireHealed);
         count("scrubs");
         // Bad sectors may be left under blocks that were freed meanwhile, and the next stage counts its own losses.
@@ -251,7 +246,7 @@ final class ParityHistory extends ClusterHistory {
         commands.addDevice(machine, spare, false);
         await("the disks do not change places", () -> device(dead).getOut() && device(spare) != null);
         commands.manage(machine, ManageCopies.newBuilder().addRemove(device(dead).getNr()));
-        await("the rebuild does not end",
+        awaitRepair("the rebuild does not end",
                 () -> device(dead) == null && isRepaired(original) && map.devices().stream().noneMatch(VolumeDevice::getVerifyAll));
         blocks.stream().filter(committed::contains).forEach(fragments::requireHealed);
         count("rebuilds");

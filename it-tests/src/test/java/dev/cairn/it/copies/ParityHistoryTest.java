@@ -36,7 +36,7 @@ class ParityHistoryTest {
     @Test
     void files_and_snapshots_survive_conversions_and_what_their_code_bears() {
         assertSound(clusters, 5, "conversions to parity", "conversions to replicas", "drills", "scrubs", "fills", "rebuilds",
-                "snapshots", "returns from scratch blocks", "clean checks");
+                "snapshots", "expired snapshots", "returns from scratch blocks", "clean checks");
     }
 
     @Tag("slow")

@@ -98,7 +98,7 @@ final class RepairHistory extends ClusterHistory {
         found();
         order(ManageCopies.newBuilder().setPolicy(firstCode.applyTo(map.policy().toBuilder())));
         within(60 * SECOND, () -> isAtRest() && !watchArchive().isEmpty());
-        await("the first conversion does not end", this::isAtRest);
+        awaitRepair("the first conversion does not end", this::isAtRest);
         imaged = any(ownedDisks());
         image = imaged.durable.clone();
         time.sleep(7 * SECOND);
@@ -110,6 +110,7 @@ final class RepairHistory extends ClusterHistory {
     }
 
     private void playRandomEvents() {
+        perhapsEnterProduction();
         if (oneIn(2)) {
             play(events.getFirst());
         }
@@ -258,7 +259,7 @@ final class RepairHistory extends ClusterHistory {
             disks.stream().filter(this::works).limit(1).forEach(redundancy::rot);
             scrub();
             bringAllBack();
-            await("repair does not end", this::isAtRest);
+            awaitRepair("repair does not end", this::isAtRest);
         }
     }
 
@@ -297,10 +298,7 @@ final class RepairHistory extends ClusterHistory {
                 passes.decrementAndGet();
             });
         }
-        if (!within(600 * SECOND, () -> passes.get() == 0)) {
-            throw new Violation(Kind.STUCK, "the scrub does not end. The mounts wait for "
-                    + original.running().stream().map(machine -> machine.mount.status().waits()).toList());
-        }
+        awaitRepair("the scrub does not end", () -> passes.get() == 0);
         time.sleep(3 * SECOND);
         for (var bad : redundancy.damage()) {
             // A chunk that moves meanwhile is left to its verification.
@@ -365,9 +363,12 @@ final class RepairHistory extends ClusterHistory {
         await("a disk does not return", () -> disks.stream().allMatch(disk -> disk.destroyed || device(disk) == null || works(disk)));
         order(ManageCopies.newBuilder().addAllRemove(dead.stream().map(this::device).filter(Objects::nonNull).map(VolumeDevice::getNr)
                 .toList()));
-        if (!within(600 * SECOND, this::isAtRest)) {
-            throw new Violation(Kind.STUCK, "repair does not end: " + map.devices().stream()
-                    .map(TextFormat.printer().emittingSingleLine(true)::printToString).toList() + map.chunksWithLeavingCopies());
-        }
+        awaitRepair("repair does not end", this::isAtRest);
+    }
+
+    @Override
+    String describeWaits() {
+        return super.describeWaits() + map.devices().stream().map(TextFormat.printer().emittingSingleLine(true)::printToString).toList()
+                + map.chunksWithLeavingCopies();
     }
 }

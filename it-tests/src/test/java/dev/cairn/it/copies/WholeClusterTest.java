@@ -26,7 +26,7 @@ class WholeClusterTest {
         }
         assertThat(seeds.assertSound(1, HISTORIES)).as("what the histories have met").containsKeys("fsyncs", "merges", "quarantines",
                 "drills", "verifications", "healed disks", "recover", "up refused", "join", "moved disks", "restored state directories",
-                "restore drills", "retire refused", "consents to a loss", "clean checks");
+                "restore drills", "retire refused", "consents to a loss", "expired snapshots", "clean checks");
     }
 
     @Test

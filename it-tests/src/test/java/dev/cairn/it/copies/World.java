@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
@@ -122,6 +123,27 @@ abstract class World {
     long latency() {
         return upTo(random.nextInt(16) == 0 ? 6 * latencyNanos : latencyNanos);
     }
+
+    /// Of a call at another machine's disk: two hops and the transfer.
+    long meanCallNanos() {
+        return 2 * latencyNanos;
+    }
+
+    /// Those that fill the volume.
+    long preallocatedBlocks() {
+        return 0;
+    }
+
+    /// Waits for background work, until the deadline that follows from this state.
+    void awaitRepair(String failure, ServerState state, BooleanSupplier ended) {
+        var budget = new RepairBudget(this, state);
+        var granted = budget.toString();
+        if (!within(budget.deadlineNanos(), ended)) {
+            throw new Violation(Violation.Kind.STUCK, "%s within %s. %s".formatted(failure, granted, describeWaits()));
+        }
+    }
+
+    abstract String describeWaits();
 
     boolean oneIn(int cases) {
         return random.nextInt(cases) == 0;

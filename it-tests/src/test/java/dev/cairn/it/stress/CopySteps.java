@@ -14,7 +14,6 @@ import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.Comparator;
@@ -27,8 +26,6 @@ import java.util.stream.Stream;
 /// Changes the machines, disks and copies of a cluster. Copies move in the background, beside the steps that follow.
 final class CopySteps {
     private static final int MIB = 1 << 20;
-    /// With more frequent commands the mount would count as busy, and would throttle its verifications.
-    private static final Duration ASK_EVERY = Duration.ofSeconds(1);
     private static final Map<String, String> NEXT_FORM = Map.of("2", "2+1", "2+1", "3", "3", "2");
 
     private CopySteps() {}
@@ -44,7 +41,7 @@ final class CopySteps {
         }
         comeBack(run);
         long unconvertedBytes = nodes.copies().getConversion().getBytesLeft();
-        Run.awaiting("all copies").pollInterval(ASK_EVERY).untilAsserted(() -> {
+        Run.awaiting("all copies").untilAsserted(() -> {
             var copies = nodes.copies();
             // A full volume converts in dozens of small rounds. The simulation follows them to the end, and this test sees the first.
             boolean advanced = copies.hasConversion() && copies.getConversion().getBytesLeft() < unconvertedBytes;
@@ -55,7 +52,7 @@ final class CopySteps {
             assertThat(copies.getSurvivesMachines() == 1 && copies.getUnderprotectedBytes() == 0 && !copies.hasRepair()
                     && !copies.hasConversion()).as("at rest: %s", copies).isTrue();
         });
-        Run.awaiting("a scrub after the rebuild").pollInterval(ASK_EVERY).untilAsserted(() -> {
+        Run.awaiting("a scrub after the rebuild").untilAsserted(() -> {
             long latest = 0;
             for (int node = 0; node < nodes.count(); node++) {
                 var report = nodes.orders(node).scrub("status");
