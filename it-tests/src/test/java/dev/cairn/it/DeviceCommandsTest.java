@@ -45,6 +45,8 @@ class DeviceCommandsTest {
             Scratch.refused(cairn("device", "remove", "9", dir), "no device 9");
             Scratch.refused(cairn("copies", "--metadata", "1", dir), "metadata 2 to");
             assertThat(cairn("copies", "--rebuild-after", "60", "--rate", "500M", dir).orFail().out()).contains("1 min", "500M/s");
+            Scratch.refused(cairn("copies", "--priority", "scrub", dir), "want programs or repair");
+            assertThat(cairn("copies", "--priority", "repair", dir).orFail().out()).contains("repair comes first");
 
             var second = scratch.file("second", 1 << 30);
             assertThat(cairn("device", "add", second, dir).orFail().out()).contains("is device 2");

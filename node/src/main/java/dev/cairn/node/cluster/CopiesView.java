@@ -79,7 +79,8 @@ public sealed class CopiesView permits PairView {
         }
         addForm(copies);
         copies.setPriority(policy.getRepairFirst() ? "repair" : "programs");
-        if (report.hasEstimate()) {
+        // Damaged blocks wait for an operator, and may keep a verification from ending.
+        if (report.hasEstimate() && !damaged) {
             var left = report.getEstimate();
             copies.getProtectionBuilder().setCompactionSeconds(left.getCompactionSeconds()).setCopySeconds(left.getCopySeconds())
                     .setVerificationSeconds(left.getVerificationSeconds())

@@ -128,8 +128,11 @@ class PlacementTest {
         volume.tick();
         assertThat(volume.report().getRepairBytesLeft()).isPositive();
         assertThat(volume.report().getRepairBytesDone()).isPositive();
+        assertThat(volume.report().getEstimate().getCopySeconds()).isPositive();
+        assertThat(volume.report().getEstimate().getVerificationSeconds()).as("before any pass has begun").isPositive();
         volume.settle();
 
+        assertThat(volume.report().hasEstimate()).isFalse();
         assertThat(volume.report().getFewestMachines()).isEqualTo(2);
         assertThat(volume.report().getDevices(0).getPlacedBytes()).isZero();
     }
@@ -243,7 +246,7 @@ class PlacementTest {
 
     @ParameterizedTest
     @ValueSource(ints = {2, 3})
-    void a_job_yields_unless_one_copy_is_left_or_repair_comes_first(int copies) {
+    void jobs_yield_but_for_one_on_each_disk_when_one_copy_is_left_and_all_when_repair_comes_first(int copies) {
         var volume = cluster("b", "c", "d");
         volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(copies)));
         volume.settle();
@@ -251,13 +254,14 @@ class PlacementTest {
         volume.map.chunks(Role.DATA).stream().filter(chunk -> !volume.state.pools().dataFree().overlaps(chunk.blocks())).toList()
                 .forEach(chunk -> chunk.copies().stream().filter(copy -> copy.device() == 3).forEach(copy -> volume.maps
                         .change(volume.draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(copy, List.of(chunk.blocks()))))));
-        for (long rid : new long[] {8, 9}) {
+        for (long rid : new long[] {8, 9, 10}) {
             volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid).setNodeId("c")));
             volume.maps.settled(rid, volume.map.version());
         }
         volume.tick();
 
         assertThat(volume.copies.claim(8, volume.nowNanos).orElseThrow().getYields()).isEqualTo(copies > 2);
+        assertThat(volume.copies.claim(10, volume.nowNanos + 1_000_000_000L).orElseThrow().getYields()).isTrue();
         volume.order(ManageCopies.newBuilder().setPolicy(volume.map.policy().toBuilder().setRepairFirst(true)));
         assertThat(volume.copies.claim(9, volume.nowNanos + 2_000_000_000L).orElseThrow().getYields()).isFalse();
     }
