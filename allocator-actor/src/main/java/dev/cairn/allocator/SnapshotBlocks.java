@@ -58,10 +58,15 @@ public final class SnapshotBlocks {
         return periods.isEmpty() ? 0 : usedBlocks - kept.blocks() - periods.getLast().parts().mapToLong(part -> part.born.blocks()).sum();
     }
 
-    /// Whether no snapshot has a block of the range, in which so many blocks are in use.
-    public boolean hasNoneOf(Extent range, long usedBlocks) {
-        return periods.isEmpty()
-                || periods.getLast().parts().mapToLong(part -> part.born.blocksWithin(range.start(), range.end())).sum() == usedBlocks;
+    /// Whether the oldest so many snapshots have no block of the range, in which so many blocks are in use.
+    public boolean oldestHaveNoneOf(int snapshotCount, Extent range, long usedBlocks) {
+        return snapshotCount == 0 || periods.subList(snapshotCount - 1, count()).stream().flatMap(Period::parts)
+                .mapToLong(part -> part.born.blocksWithin(range.start(), range.end())).sum() == usedBlocks;
+    }
+
+    /// Whether this snapshot is the newest one that has some block of the range, which the live volume has let go of.
+    public boolean isLastToKeep(int snapshot, Extent range) {
+        return periods.get(snapshot).parts().anyMatch(part -> part.died.overlaps(range));
     }
 
     void create() {

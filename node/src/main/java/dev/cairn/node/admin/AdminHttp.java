@@ -271,7 +271,8 @@ public final class AdminHttp implements AutoCloseable {
                 Optional.ofNullable(query.get("data")).ifPresent(form -> Code.parse(form.replace(' ', '+')).applyTo(policy));
                 Optional.ofNullable(query.get("metadata")).map(Integer::valueOf).ifPresent(policy::setMetadataCopies);
                 Optional.ofNullable(query.get("rebuild_after")).map(Integer::valueOf).ifPresent(policy::setRebuildAfterSeconds);
-                Optional.ofNullable(query.get("reserve")).map(Integer::valueOf).ifPresent(policy::setReservedDisks);
+                Optional.ofNullable(query.get("reserve")).map(Integer::valueOf)
+                        .ifPresent(disks -> policy.setReservedDisks(disks).setReserveDeclined(disks == 0));
                 Optional.ofNullable(query.get("scrub_days")).map(Integer::valueOf).ifPresent(policy::setScrubEveryDays);
                 bytes(query, "rate").ifPresent(policy::setRepairBytesPerSecond);
                 Optional.ofNullable(query.get("priority")).map(CopyOrders::isRepairFirst).ifPresent(policy::setRepairFirst);

@@ -23,7 +23,7 @@ public final class ClusterConditions {
     /// Every node has these from the server, each with the figures of another moment.
     private static final Set<Name> ABOUT_COPIES =
             EnumSet.of(Name.DEVICE_OUT, Name.TOO_FEW_COPIES, Name.COPIES_UNREACHABLE, Name.REPAIR_STALLED, Name.BAD_BLOCKS,
-                    Name.CONVERSION_STALLED, Name.DATA_UNREADABLE, Name.RESERVE_MISSING);
+                    Name.CONVERSION_STALLED, Name.DATA_UNREADABLE, Name.RESERVE_MISSING, Name.REBUILD_ROOM_LOW);
     /// Every node has these from the server or the volume, and puts its own paths into the commands.
     private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.COPY_DAMAGED, Name.NO_AGENT,
             Name.TIER_POINT_OVERDUE, Name.MIRROR_BEHIND,

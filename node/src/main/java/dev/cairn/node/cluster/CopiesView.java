@@ -6,7 +6,6 @@ import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.CopiesReport;
-import dev.cairn.proto.RebuildForecast;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.Availability;
@@ -88,6 +87,8 @@ public sealed class CopiesView permits PairView {
         }
         copies.setRebuildForecast(report.getForecast().getVerdict().name().toLowerCase(Locale.ROOT))
                 .setRebuildExcessBytes(report.getForecast().getExcessBytes()).setReservedDisks(policy.getReservedDisks())
+                .setReserveDeclined(policy.getReserveDeclined()).setAwaitedSnapshot(report.getAwaitedSnapshot())
+                .addAllBlockingSnapshots(report.getBlockingSnapshotsList())
                 .setCompactionBytesLeft(report.getCompactionBytesLeft());
         if (report.getRepairBytesLeft() > 0) {
             var repair = copies.getRepairBuilder().setBytesLeft(report.getRepairBytesLeft()).setBytesDone(report.getRepairBytesDone())
@@ -254,7 +255,7 @@ public sealed class CopiesView permits PairView {
         if (unreadableBytes() > 0) {
             return "restore or delete the files that cannot be read from " + named(unreadable(), _ -> "");
         }
-        if (weak && report.getLacksRoom() && report.getCompactionBytesLeft() > 0) {
+        if (weak && report.getLacksRoom() && compactionMakesRoom()) {
             return "wait for the compaction and the repair";
         }
         if (weak && report.getRebuildShortfallBytes() > 0 && !away.isEmpty()) {
@@ -343,11 +344,7 @@ public sealed class CopiesView permits PairView {
             found.add(new Condition(Name.CONVERSION_STALLED,
                     "the conversion lacks room or devices, with %s left".formatted(Bytes.human(report.getUnconvertedBytes()))));
         }
-        var forecast = report.getForecast();
-        if (report.getPolicy().getReservedDisks() > 0 && out().isEmpty()
-                && (forecast.getExcessBytes() > 0 || forecast.getVerdict() == RebuildForecast.Verdict.NEEDS_DEVICE)) {
-            found.add(new Condition(Name.RESERVE_MISSING, "a reserve is set, but the room to rebuild a disk is missing"));
-        }
+        Headroom.condition(report).filter(_ -> out().isEmpty()).ifPresent(found::add);
         var bad = report.getDevicesList().stream().filter(device -> device.getDevice().getBadBlocks() > 0
                 && nowSeconds - device.getDevice().getLastBadUnixSeconds() < BAD_BLOCKS_FOR.toSeconds()).toList();
         if (!bad.isEmpty()) {
@@ -358,12 +355,17 @@ public sealed class CopiesView permits PairView {
         return found;
     }
 
+    /// A compaction that waits for snapshots may take days, so nobody is told to wait for that one.
+    private boolean compactionMakesRoom() {
+        return report.getCompactionBytesLeft() > 0 && report.getAwaitedSnapshot().isEmpty();
+    }
+
     private Condition tooFewCopies() {
         var what = "too few copies of " + Bytes.human(report.getUnderprotectedBytes());
         if (!report.getLacksRoom()) {
             return new Condition(Name.TOO_FEW_COPIES, what, remedyWithRoom());
         }
-        if (report.getCompactionBytesLeft() > 0) {
+        if (compactionMakesRoom()) {
             return new Condition(Name.TOO_FEW_COPIES, what + "; compaction is making room for more");
         }
         var makeRoom = "add a device with 'cairn device add PATH DIR'%s, or delete snapshots and files"

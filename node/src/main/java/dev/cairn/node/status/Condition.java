@@ -95,6 +95,9 @@ public record Condition(Name name, String what, String action) {
                 + "the named machine lists the files: restore or delete them, and run 'cairn device replace NR PATH DIR' for the named device"),
         /// A disk failed within 5 minutes, but not within 30 s.
         DEVICE_RECOVERED(Severity.WARNING, "the disk has not failed since: look at the kernel's log for it, and replace it if this recurs"),
+        /// The room to rebuild a disk is nearly or wholly used up, and nobody has chosen a reserve or none.
+        REBUILD_ROOM_LOW(Severity.WARNING, "keep that room with 'cairn copies --reserve 1 DIR'; "
+                + "or choose no reserve with 'cairn copies --reserve 0 DIR', and keep a new disk at hand"),
         /// A rebuild would not fit, although a reserve is set.
         RESERVE_MISSING(Severity.WARNING, "add a device with 'cairn device add PATH DIR', delete files or snapshots, "
                 + "or give the reserve up with 'cairn copies --reserve 0 DIR'"),

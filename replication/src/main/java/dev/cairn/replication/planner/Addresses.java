@@ -20,7 +20,9 @@ final class Addresses {
 
     /// @param blocksMax counted from the start of the sector that k blocks share
     Extent take(long blocksMax, int k) {
-        var blocks = gaps.isEmpty() ? new Extent(end, blocksMax) : gaps.within(0, end, 1).getFirst();
+        // The addresses of short gaps stay unused, or the chunks of a new disk would be as short.
+        var gap = gaps.firstFit(space == Role.DATA ? Math.ceilDiv(blocksMax, 4) : 1, 0);
+        var blocks = gap == null ? new Extent(end, blocksMax) : gap;
         blocks = new Extent(blocks.start(), Math.min(blocksMax - blocks.start() % k, blocks.count()));
         gaps.exclude(blocks);
         end = Math.max(end, blocks.end());

@@ -12,23 +12,36 @@ import org.jspecify.annotations.NullMarked;
 /// Finds the free extents inside chunks of data that can give up their places, the longest first. Each costs two entries of the map.
 @NullMarked
 final class Gaps {
-    /// So many gaps are cheaper than a compaction.
-    static final int FEW = 1024;
-    /// The whole map travels in one message.
-    private static final int PIECES_MAX = 200_000;
+    /// A rebuild into long gaps is about as fast as one into whole chunks.
+    enum Length { LONG, ANY }
+
+    /// More gaps would make the server's steps long, and a rebuild slow.
+    static final int COUNT_MAX = 1024;
+    /// Each step scans the map, so gaps may add only so many pieces to those of whole chunks.
+    private static final int FURTHER_PIECES_MAX = 32_768;
+    private static final int CHUNKS_PER_DEVICE_MAX = 1024;
+    /// A copy job fills one place. With a place of this length, its seeks and its flush take less time than its transfer.
+    private static final long LONG_PLACE_BYTES = 16 << 20;
     private static final int CLASS_FACTOR = 4;
 
     private final ExtentSet free;
     private final Spread spread;
     private final List<Chunk> occupied;
     private final long countMax;
+    private final long shortestUnits;
 
     /// @param occupied the pieces of data that are not wholly free, in the order of their blocks
-    Gaps(ChunkMap map, SpacePools pools, Spread spread, List<Chunk> occupied, long countMax) {
+    Gaps(ChunkMap map, SpacePools pools, Spread spread, List<Chunk> occupied, Length length) {
         free = pools.dataFree();
         this.spread = spread;
         this.occupied = occupied;
-        this.countMax = Math.min(countMax, (PIECES_MAX - map.chunkCount()) / 2);
+        countMax = countMax(map);
+        shortestUnits = length == Length.ANY ? 1 : Math.ceilDiv(Math.min(LONG_PLACE_BYTES, spread.chunkBytes() / 4), Room.UNIT_BYTES);
+    }
+
+    /// How many gaps may give up their places at once.
+    static long countMax(ChunkMap map) {
+        return Math.min(COUNT_MAX, (FURTHER_PIECES_MAX + CHUNKS_PER_DEVICE_MAX * map.devices().size() - map.chunkCount()) / 2);
     }
 
     /// Gaps of at least so many bytes together, or none.
@@ -45,13 +58,13 @@ final class Gaps {
     private ExtentSet search(long wantedBytes, long bytesMin) {
         var found = new ExtentSet();
         int k = Math.max(spread.layout(Role.DATA).k(), occupied.stream().mapToInt(Chunk::widestK).max().orElse(1));
-        for (long units = spread.chunkBytes() / Room.UNIT_BYTES; units > 1; units = Math.ceilDiv(units, CLASS_FACTOR)) {
+        for (long units = spread.chunkBytes() / Room.UNIT_BYTES; units > shortestUnits; units = Math.ceilDiv(units, CLASS_FACTOR)) {
             long foundBytes = found.blocks() * Role.DATA.blockBytes();
             // All further gaps are shorter than `units`, so a hopeless search ends before it meets the many short ones.
             if (foundBytes >= wantedBytes || foundBytes + (countMax - found.extents()) * units * k * Room.UNIT_BYTES < bytesMin) {
                 break;
             }
-            collect(found, Math.ceilDiv(units, CLASS_FACTOR));
+            collect(found, Math.max(shortestUnits, Math.ceilDiv(units, CLASS_FACTOR)));
         }
         return found;
     }

@@ -9,14 +9,14 @@ import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import java.util.ArrayList;
-import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.OptionalLong;
 import java.util.function.Predicate;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
-import org.jspecify.annotations.Nullable;
 
 /// One look at how the used data lies in its chunks. It says which free chunks refills should spare, which chunks compaction should
 /// empty, and whether a rebuild would fit. A chunk is **occupied** unless it is wholly free, and then needs all its room on the disks.
@@ -24,8 +24,18 @@ import org.jspecify.annotations.Nullable;
 public final class Occupancy {
     /// Bounds the message of a round.
     private static final int ROUND_CHUNKS_MAX = 4096;
+    /// Moves beside snapshots leave this much of the volume free.
+    private static final int FREE_PERCENT_MIN = 5;
+    /// The room for a rebuild is low from here on.
+    private static final int LOW_FROM_PERCENT = 90;
 
-    private record Candidate(Chunk chunk, long usedBytes, boolean degraded) {}
+    /// @param round           the chunks to empty now
+    /// @param draining        the chunks that become free when snapshots expire, if refills spare them
+    /// @param besideSnapshots the round's chunks have to wait for that too
+    /// @param blocked         lasting snapshots keep compaction from its goal
+    public record Plan(List<Extent> round, List<Extent> draining, boolean besideSnapshots, boolean blocked) {
+        public static final Plan NONE = new Plan(List.of(), List.of(), false, false);
+    }
 
     private final ChunkMap map;
     private final SpacePools pools;
@@ -40,11 +50,15 @@ public final class Occupancy {
     private final OptionalLong afterLossBytes;
     /// The sizes to which the occupied chunks should shrink, the smallest first.
     private final long[] goalsBytes;
-    private @Nullable List<Candidate> movable;
+    private final int lastingCount;
+    /// By the number of snapshots whose blocks stay.
+    private final Map<Integer, CompactionCandidates> candidates = new HashMap<>();
 
-    /// @param spread  has a usable device
-    /// @param mayMove whether some mount could empty these blocks, if no snapshot has them
-    public Occupancy(ChunkMap map, SpacePools pools, Spread spread, Predicate<Extent> mayMove) {
+    /// @param spread       has a usable device
+    /// @param mayMove      whether some mount could empty these blocks, if no snapshot has them
+    /// @param lastingCount all snapshots but the oldest so many will expire
+    public Occupancy(ChunkMap map, SpacePools pools, Spread spread, Predicate<Extent> mayMove, int lastingCount) {
+        this.lastingCount = lastingCount;
         this.map = map;
         this.pools = pools;
         this.spread = spread;
@@ -84,39 +98,16 @@ public final class Occupancy {
         return taken;
     }
 
-    /// The chunks whose blocks can all move. Degraded ones come first, because an empty chunk needs no rebuild, and then the emptiest.
-    private List<Candidate> movable() {
-        if (movable == null) {
-            var all = new ArrayList<Candidate>();
-            for (var chunk : occupied) {
-                // The first chunk never gives up its place, and a read of an unreachable one would wait.
-                if (chunk.blocks().start() > 0 && mayMove.test(chunk.blocks())
-                        && Copy.areDecodable(map.copiesIn(chunk))) {
-                    long used = pools.usedDataBlocks(chunk.blocks());
-                    if (pools.dataSnapshots().hasNoneOf(chunk.blocks(), used)) {
-                        boolean degraded = chunk.staying().stream().filter(spread::isUsable).count() < spread.copies(Role.DATA);
-                        all.add(new Candidate(chunk, used * Role.DATA.blockBytes(), degraded));
-                    }
-                }
-            }
-            all.sort(Comparator.<Candidate, Boolean>comparing(one -> !one.degraded)
-                    .thenComparingDouble(one -> (double) one.usedBytes / one.chunk.bytes()));
-            movable = all;
-        }
-        return movable;
+    private CompactionCandidates candidates(int snapshotCount) {
+        // The first chunk never gives up its place, and a read of an unreachable one would wait.
+        return candidates.computeIfAbsent(snapshotCount, _ -> new CompactionCandidates(occupied.stream()
+                .filter(chunk -> chunk.blocks().start() > 0 && mayMove.test(chunk.blocks()) && Copy.areDecodable(map.copiesIn(chunk)))
+                .toList(), pools, spread, snapshotCount, occupiedBytes - usedBytes - slackBytes()));
     }
 
-    /// Those of them whose blocks the gaps of the others hold.
-    private List<Candidate> candidates() {
-        var candidates = new ArrayList<Candidate>();
-        long gapBytes = occupiedBytes - usedBytes - slackBytes();
-        for (var one : movable()) {
-            if (one.chunk.bytes() <= gapBytes) {
-                gapBytes -= one.chunk.bytes();
-                candidates.add(one);
-            }
-        }
-        return candidates;
+    /// The chunks that are free as soon as their blocks have moved.
+    private CompactionCandidates withoutSnapshots() {
+        return candidates(pools.dataSnapshots().count());
     }
 
     /// The gaps that compaction leaves, so that programs and the moves themselves find blocks.
@@ -130,34 +121,60 @@ public final class Occupancy {
         return occupiedBytes > goalsBytes[0];
     }
 
-    /// What the occupied chunks take after all compaction that is possible.
+    /// What the occupied chunks take after all compaction that waits for no snapshot.
     public long compactedBytes() {
-        return occupiedBytes - candidates().stream().mapToLong(one -> one.chunk.bytes()).sum();
+        return occupiedBytes - withoutSnapshots().gainBytes();
     }
 
-    private boolean fitsInto(long bytes, long gapsMax) {
-        return occupiedBytes <= bytes || !new Gaps(map, pools, spread, occupied, gapsMax).atLeast(occupiedBytes - bytes).isEmpty();
+    private boolean fitsAfterExpiry(long bytes) {
+        return occupiedBytes - candidates(lastingCount).gainBytes() <= bytes;
     }
 
-    /// Whether compaction or a few long gaps can bring the occupied chunks down to this size.
+    private boolean fitsInto(long bytes, Gaps.Length length) {
+        return occupiedBytes <= bytes || !new Gaps(map, pools, spread, occupied, length).atLeast(occupiedBytes - bytes).isEmpty();
+    }
+
+    /// Whether a few long gaps or compaction can bring the occupied chunks down to this size, at the latest when snapshots expire.
     public boolean canShrinkTo(long bytes) {
-        return fitsInto(bytes, Gaps.FEW) || compactedBytes() <= bytes;
+        return fitsInto(bytes, Gaps.Length.LONG) || compactedBytes() <= bytes || fitsAfterExpiry(bytes);
     }
 
-    /// The chunks to empty now. Nothing moves for a goal that cannot be reached.
+    /// Whether the volume can afford to store further blocks twice. The snapshots also keep the metadata that a move replaces.
+    public boolean mayMoveBesideSnapshots() {
+        return spareBytes() > 0;
+    }
+
+    private long spareBytes() {
+        return Placement.isMetadataScarce(pools) ? 0 : totalBytes - usedBytes - totalBytes / 100 * FREE_PERCENT_MIN;
+    }
+
+    /// What compaction should do now. Nothing moves for a goal that cannot be reached.
     ///
     /// @param starved the planner waits for room, so any free chunk helps
-    public List<Extent> nextRound(boolean starved) {
-        long wantedBytes = starved ? writersBytes / 2 : 0;
-        // The most urgent goal comes first, and the others wait for repair.
-        boolean repairs = map.missing().keySet().stream().anyMatch(map::isIn);
-        var missed = LongStream.of(goalsBytes).skip(repairs ? goalsBytes.length - 1 : 0).filter(goal -> !fitsInto(goal, Gaps.FEW)).max();
-        if (missed.isPresent() && compactedBytes() <= missed.getAsLong()) {
-            // Each round walks over all files, so it does a little more than is needed.
-            wantedBytes = occupiedBytes - missed.getAsLong() + writersBytes / 2;
+    public Plan plan(boolean starved) {
+        var atOnce = starved ? round(withoutSnapshots().first(writersBytes / 2)) : List.<Extent>of();
+        var missed = LongStream.of(goalsBytes).filter(goal -> !fitsInto(goal, Gaps.Length.LONG)).max();
+        if (missed.isEmpty()) {
+            return new Plan(atOnce, List.of(), false, false);
         }
-        return wantedBytes == 0 ? List.of()
-                : first(candidates().stream().limit(ROUND_CHUNKS_MAX).map(Candidate::chunk).toList(), wantedBytes);
+        long goalBytes = missed.getAsLong();
+        // The most urgent goal comes first, and the others wait for repair.
+        boolean waits = goalBytes < goalsBytes[goalsBytes.length - 1] && map.missing().keySet().stream().anyMatch(map::isIn);
+        // Each round walks over all files, so it does a little more than is needed.
+        long wantedBytes = occupiedBytes - goalBytes + writersBytes / 2;
+        if (compactedBytes() <= goalBytes) {
+            return new Plan(waits ? atOnce : round(withoutSnapshots().first(wantedBytes)), List.of(), false, false);
+        }
+        if (!fitsAfterExpiry(goalBytes)) {
+            return new Plan(atOnce, List.of(), false, occupiedBytes - candidates(0).gainBytes() <= goalBytes);
+        }
+        var chosen = candidates(lastingCount).affordable(wantedBytes, totalBytes - usedBytes, spareBytes());
+        boolean moves = !waits && atOnce.isEmpty() && mayMoveBesideSnapshots();
+        return new Plan(moves ? round(chosen) : atOnce, chosen.stream().map(one -> one.chunk().blocks()).toList(), moves, false);
+    }
+
+    private static List<Extent> round(List<CompactionCandidates.Candidate> chosen) {
+        return chosen.stream().filter(one -> !one.drained()).limit(ROUND_CHUNKS_MAX).map(one -> one.chunk().blocks()).toList();
     }
 
     /// Asks what [Placement] will ask when the disk has died.
@@ -174,28 +191,39 @@ public final class Occupancy {
         long excessBytes = usedBytes + slackBytes() - roomBytes;
         if (totalBytes > roomBytes && excessBytes > 0) {
             forecast.setVerdict(beyondMargins()).setExcessBytes(excessBytes);
-        } else if (fitsInto(roomBytes, Gaps.FEW)) {
+        } else if (fitsInto(roomBytes, Gaps.Length.LONG)) {
             forecast.setVerdict(RebuildForecast.Verdict.FITS);
         } else if (compactedBytes() <= roomBytes) {
             forecast.setVerdict(RebuildForecast.Verdict.AFTER_COMPACTION);
-        } else if (fitsInto(roomBytes, Long.MAX_VALUE)) {
-            forecast.setVerdict(RebuildForecast.Verdict.FITS);
         } else {
             forecast.setVerdict(beyondMargins()).setExcessBytes(compactedBytes() - roomBytes);
+        }
+        if (totalBytes > roomBytes && isLow(roomBytes, forecast.getExcessBytes() > 0)) {
+            forecast.setRoomLow(true).setReservable(canShrinkTo(roomBytes));
         }
         return forecast.build();
     }
 
-    /// The verdict for a rebuild that is not sure to fit. It denies the room only if the best case lacks it.
+    /// Whether it is time to choose a reserve. Beside snapshots, gaps cannot be turned into room at short notice.
+    private boolean isLow(long roomBytes, boolean exceeded) {
+        if (usedBytes < totalBytes / 4) {
+            // Where one disk has most of the room, a nearly empty volume needs no advice to reserve that disk.
+            return exceeded && roomBytes > totalBytes / 2;
+        }
+        long markBytes = roomBytes / 100 * LOW_FROM_PERCENT;
+        return exceeded || usedBytes > markBytes || (pools.dataSnapshots().count() > 0 && !fitsInto(markBytes, Gaps.Length.LONG));
+    }
+
+    /// The verdict for a rebuild that is not sure to fit at normal speed. It denies the room only if the best case lacks it.
     private RebuildForecast.Verdict beyondMargins() {
         long roomBytes = RebuildRoom.capacityBytesMax(map.devices(), map.policy(), pools);
         if (usedBytes > roomBytes) {
-            return RebuildForecast.Verdict.LACKS_ROOM;
+            // The blocks that compaction has stored twice are no reason to delete files.
+            return fitsAfterExpiry(roomBytes) ? RebuildForecast.Verdict.SCATTERED : RebuildForecast.Verdict.LACKS_ROOM;
         }
         // At best the mounts return their shares, and every chunk that can move is emptied.
         long heldBytes = totalBytes - usedBytes - pools.dataFree().blocks() * Role.DATA.blockBytes();
-        long movableBytes = movable().stream().mapToLong(one -> one.chunk.bytes()).sum();
-        return fitsInto(roomBytes + heldBytes + movableBytes, Long.MAX_VALUE) ? RebuildForecast.Verdict.TIGHT
+        return fitsInto(roomBytes + heldBytes + withoutSnapshots().movableBytes, Gaps.Length.ANY) ? RebuildForecast.Verdict.TIGHT
                 : RebuildForecast.Verdict.SCATTERED;
     }
 }

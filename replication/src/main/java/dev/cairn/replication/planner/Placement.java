@@ -19,7 +19,7 @@ import java.util.TreeMap;
 ///
 /// 1. gives each chunk its copies, the least protected first ([Reconciliation]). When room is lacking, **spare** chunks give up their
 ///    places: those are wholly free, and not needed for the share of metadata;
-/// 2. grows the metadata to its share, and moves it to the devices that are preferred for it ([MetadataPlacement]);
+/// 2. grows the metadata to its share, and moves it to the devices that are preferred for it ([MetadataPlacement], [Packing]);
 /// 3. converts the chunks that have another code ([Conversion]), or else moves copies to unused room ([Rebalancing]);
 /// 4. makes new chunks of data from the remaining room, but for the operator's reserve ([RebuildRoom]).
 ///
@@ -40,27 +40,32 @@ public final class Placement {
         }
     }
 
+    /// The gaps that count as pieces of their own.
+    ///
+    /// @param stored the map gets all cuts at once, so that the further steps of a rebuild find them without a search
+    private record Cuts(ExtentSet gaps, boolean stored) {}
+
     private final ChunkMap map;
     private final SpacePools pools;
     private final Spread spread;
     /// See [Occupancy#compactedBytes].
     private final long compactedBytes;
     private final long dataLimitBytes;
-    private final boolean cutsGaps;
+    private final Cuts cuts;
     private final List<Piece> pieces;
     private final Spares spares;
     private final ChunkHealth health;
     private StepDraft draft;
 
-    private Placement(ChunkMap map, SpacePools pools, Spread spread, long compactedBytes, ExtentSet gaps) {
+    private Placement(ChunkMap map, SpacePools pools, Spread spread, long compactedBytes, Cuts cuts) {
         this.map = map;
         this.pools = pools;
         this.spread = spread;
         this.compactedBytes = compactedBytes;
         dataLimitBytes = RebuildRoom.dataLimitBytes(map.devices(), map.policy(), pools).orElse(Long.MAX_VALUE);
-        cutsGaps = !gaps.isEmpty();
+        this.cuts = cuts;
         pieces = new ArrayList<>(Piece.of(map, pools, spread, Role.METADATA));
-        Piece.of(map, pools, spread, Role.DATA).forEach(piece -> pieces.addAll(piece.cutAt(gaps)));
+        Piece.of(map, pools, spread, Role.DATA).forEach(piece -> pieces.addAll(piece.cutAt(cuts.gaps)));
         health = new ChunkHealth(map, spread);
         spares = new Spares(pieces, pools, health::isRegular);
         spares.mark(metadataBlocksWanted(pools, spread));
@@ -137,30 +142,45 @@ public final class Placement {
 
     /// Plans with whole chunks if that leaves room for everything. Otherwise the gaps in them give up their places too.
     private static Placement withGaps(ChunkMap map, SpacePools pools, Spread spread, long compactedBytes) {
-        var whole = new Placement(map, pools, spread, compactedBytes, new ExtentSet());
-        var gaps = whole.neededGaps();
-        return gaps.isEmpty() ? whole : new Placement(map, pools, spread, compactedBytes, gaps);
+        var whole = new Placement(map, pools, spread, compactedBytes, new Cuts(new ExtentSet(), false));
+        var forCopies = whole.gapsForCopies();
+        var cuts = forCopies.isEmpty() ? new Cuts(whole.gapsForGrowth(), false) : new Cuts(forCopies, true);
+        return cuts.gaps.isEmpty() ? whole : new Placement(map, pools, spread, compactedBytes, cuts);
     }
 
-    private ExtentSet neededGaps() {
-        if (shortfallBytes() > 0) {
-            long lackingBytes = neededBytes(Role.DATA) - spread.dataCapacityBytes(neededBytes(Role.METADATA));
-            var found = lackingBytes > freeDataBytes() - spareDataBytes() ? new ExtentSet()
-                    : gaps(shortfallAfterCompactionBytes() == 0 ? Gaps.FEW : Long.MAX_VALUE).atLeast(lackingBytes);
-            if (!found.isEmpty()) {
-                return found;
-            }
+    /// Empty unless they give all chunks in use their copies.
+    private ExtentSet gapsForCopies() {
+        if (shortfallBytes() == 0) {
+            return new ExtentSet();
         }
+        long lackingBytes = neededBytes(Role.DATA) - spread.dataCapacityBytes(neededBytes(Role.METADATA));
+        return lackingBytes > freeDataBytes() - spareDataBytes() ? new ExtentSet() : gaps(Gaps.Length.ANY).atLeast(lackingBytes);
+    }
+
+    /// Those for a conversion, for more metadata, or for the reserve.
+    private ExtentSet gapsForGrowth() {
         long lackingBytes = Math.max(bytesLackingForConversion(), bytesLackingForMetadata());
         if (lackingBytes > 0) {
-            return gaps(health.converts ? Long.MAX_VALUE : Gaps.FEW).towards(lackingBytes);
+            // While a rebuild lacks room, it would take these gaps step after step, without a limit.
+            return shortfallBytes() > 0 && map.devices().stream().anyMatch(spread::isLost) && !isMetadataScarce(pools) ? new ExtentSet()
+                    : gaps(Gaps.Length.ANY).towards(lackingBytes);
         }
-        return bytesBeyondLimit() == 0 ? new ExtentSet() : gaps(Gaps.FEW).atLeast(bytesBeyondLimit() - spareDataBytes());
+        return bytesBeyondLimit() == 0 ? new ExtentSet() : gaps(Gaps.Length.LONG).atLeast(bytesBeyondLimit() - spareDataBytes());
     }
 
-    private Gaps gaps(long countMax) {
-        return new Gaps(map, pools, spread, pieces.stream().filter(piece -> !piece.free && piece.chunk.space() == Role.DATA)
-                .map(piece -> piece.chunk).toList(), countMax);
+    private Gaps gaps(Gaps.Length length) {
+        return new Gaps(map, pools, spread, occupiedData(), length);
+    }
+
+    private List<Chunk> occupiedData() {
+        return pieces.stream().filter(piece -> !piece.free && piece.chunk.space() == Role.DATA).map(piece -> piece.chunk).toList();
+    }
+
+    /// Whether metadata needs room that neither free chunks, nor gaps, nor compaction, nor a move that is under way will give it.
+    private boolean needsPacking() {
+        return isMetadataTight(pools) && pools.dataSnapshots().count() > 0 && draft.changed.isEmpty() && !health.converts
+                && compactedBytes >= neededBytes(Role.DATA) && (bytesLackingForMetadata() > 0 || spareDataBytes() == 0)
+                && map.chunksWithLeavingCopies().isEmpty() && map.missing().keySet().stream().noneMatch(map::isIn);
     }
 
     private long neededBytes(Role space) {
@@ -184,6 +204,11 @@ public final class Placement {
         return 3 * pools.metadataUsedBlocks() > pools.policy().metadataBlocks();
     }
 
+    /// Whether less than a quarter of the metadata is free.
+    static boolean isMetadataScarce(SpacePools pools) {
+        return 4 * pools.metadataFreeBlocks() < pools.policy().metadataBlocks();
+    }
+
     /// A sixteenth of the data up to 64 GiB, at least 1/128 of it, and three times what is in use: a snapshot counts that twice.
     static long metadataBlocksWanted(SpacePools pools, Spread spread) {
         long dataBytes = spread.dataCapacityBytes();
@@ -198,9 +223,10 @@ public final class Placement {
             defersRebuild = shortfallAfterCompactionBytes() > 0;
             rebuildShortfallBytes = shortfallBytes(neededBytes(Role.DATA) + spares.reserveForWriters(spread.dataCapacityBytes()));
         }
-        // The search for gaps costs as much as their handling, and each step would repeat it.
-        int handledMax = cutsGaps ? Integer.MAX_VALUE : pass.chunksPerStep(map, spread);
-        draft = new StepDraft(map, pools, spread, dataLimitBytes - dataBytes(), handledMax);
+        draft = new StepDraft(map, pools, spread, dataLimitBytes - dataBytes(), pass.chunksPerStep(map, spread));
+        if (cuts.stored) {
+            cuts.gaps.toList().forEach(gap -> map.chunks(Role.DATA, gap).forEach(part -> draft.change.addChunks(part.toMessage())));
+        }
         removeEmptyDevices();
         // On a full volume a further replica of metadata would take the room with which the conversion makes more.
         boolean scarce = health.converts && mayConvert() && freeDataBytes() < 4 * neededBytes(Role.METADATA);
@@ -219,6 +245,10 @@ public final class Placement {
             var metadata = new MetadataPlacement(draft, spares);
             metadataEnd = metadata.grow(pools, scarce ? 3 * pools.metadataUsedBlocks() : metadataBlocksWanted(pools, spread));
             metadata.gather(pieces, health::isRegular);
+            if (needsPacking()) {
+                Packing.pack(draft, pools, occupiedData().stream().filter(health::isRegular).toList(),
+                        Math.max(bytesLackingForMetadata(), spread.chunkBytes()));
+            }
         }
         var conversionWait = placeData(pass);
         for (var piece : draft.changed) {

@@ -22,6 +22,8 @@ import java.util.stream.Stream;
 /// The places that no copy takes on the usable devices that are in, during one step of [Placement]. Sizes are in units of 64 KiB.
 final class Room {
     static final long UNIT_BYTES = DeviceLabel.METADATA_BLOCK_BYTES;
+    /// A longer copy begins at a unit, and loses little by that.
+    private static final long SHORT_COPY_UNITS_MAX = 64;
 
     record Device(int nr, Domain domain, ExtentSet free) {}
 
@@ -65,6 +67,8 @@ final class Room {
     /// Stands for the devices that take no new copies.
     private final Domain nowhere = new Domain();
     private final RandomGenerator random;
+    /// By device, where the last short copy of this step ends.
+    private final Map<Integer, Long> shortEndBytes = new TreeMap<>();
 
     Room(ChunkMap map, Spread spread, RandomGenerator random) {
         this.random = random;
@@ -247,7 +251,25 @@ final class Room {
             device.free.remove(unit, units);
         }
         device.domain.freeUnits -= units;
-        return Copy.at(chunk.space(), block, device.nr, unit * UNIT_BYTES, k, index);
+        long bytes = Math.ceilDiv(block % k + chunk.blocks().count(), k) * chunk.space().blockBytes();
+        boolean isShort = units <= SHORT_COPY_UNITS_MAX && bytes % UNIT_BYTES != 0;
+        return Copy.at(chunk.space(), block, device.nr, isShort ? closeUp(device, unit, bytes) : unit * UNIT_BYTES, k, index);
+    }
+
+    /// Lets a short copy follow the last one without a gap, or the pieces of [Packing] would not fit on a new disk of the same size.
+    ///
+    /// @param unit the first one that was taken for it
+    /// @return its byte offset
+    private long closeUp(Device device, long unit, long bytes) {
+        long lastEndByte = shortEndBytes.getOrDefault(device.nr, 0L);
+        long startByte = Math.ceilDiv(lastEndByte, UNIT_BYTES) == unit ? lastEndByte : unit * UNIT_BYTES;
+        long endUnit = Math.ceilDiv(startByte + bytes, UNIT_BYTES);
+        if (endUnit < unit + Math.ceilDiv(bytes, UNIT_BYTES)) {
+            device.free.add(endUnit, 1);
+            device.domain.freeUnits++;
+        }
+        shortEndBytes.put(device.nr, startByte + bytes);
+        return startByte;
     }
 
     /// Accounts for the copies that a chunk loses or that begin or cease to leave. Their places are not free before a later step.

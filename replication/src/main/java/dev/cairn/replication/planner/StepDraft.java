@@ -144,6 +144,15 @@ final class StepDraft {
         retire(piece, List.of(source));
     }
 
+    /// Moves all copies of the piece within their devices, to the places of the blocks at this distance.
+    void shiftCopies(Piece piece, long distanceBlocks) {
+        var former = piece.chunk.copies();
+        piece.added = former.stream().map(copy ->
+                new Copy(copy.space(), copy.device(), copy.shiftBytes() + copy.bytes(distanceBlocks), copy.k(), copy.index())).toList();
+        set(piece, Stream.concat(former.stream(), piece.added.stream()).toList(), List.of());
+        retire(piece, former);
+    }
+
     /// Whether the other copies of the chunk let the source move to this device, and none of them awaits repair.
     boolean mayMove(Chunk chunk, Copy source, int toNr) {
         var others = chunk.copies().stream().filter(copy -> !copy.equals(source)).map(Copy::device).toList();

@@ -53,7 +53,7 @@ final class CopiesCommand extends Cairn.Subcommand {
     Integer rebuildAfterSeconds;
 
     @Option(names = "--reserve", paramLabel = "DISKS",
-            description = "Keep room to rebuild so many dead disks. The size in df shrinks by that. Default: 0.")
+            description = "Keep room to rebuild so many dead disks. The size in df shrinks by that. 0 keeps none, without a warning.")
     Integer reservedDisks;
 
     @Option(names = "--force", description = "Ask for more copies or a reserve even if they do not fit. Such copies leave no free space.")

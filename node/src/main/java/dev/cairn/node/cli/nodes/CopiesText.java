@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.node.cluster.Headroom;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.text.Ages;
@@ -31,6 +32,8 @@ final class CopiesText {
         if (copies.getCompactionBytesLeft() > 0) {
             line.accept("compacting", Bytes.human(copies.getCompactionBytesLeft()) + " left to move out of sparse chunks");
         }
+        Headroom.obstacle(copies.getBlockingSnapshotsList(), copies.getAwaitedSnapshot())
+                .ifPresent(text -> line.accept("compaction", text));
         var removing = copies.getDevicesList().stream()
                 .filter(device -> device.getState().equals("removing") && device.getWhyOut().isEmpty()).map(ClusterDevice::getNr).toList();
         if (!removing.isEmpty()) {
@@ -60,11 +63,13 @@ final class CopiesText {
         return Optional.ofNullable(switch (copies.getRebuildForecast()) {
             case "fits" -> "the rebuild of any one disk would fit";
             case "after_compaction" -> "the rebuild of any one disk would fit after compaction, which runs by itself";
-            case "tight" -> "the rebuild of a disk might not fit: keep a new disk at hand, or delete any snapshots and then up to %s"
-                    .formatted(excess);
+            case "tight" -> ("the rebuild of a disk might not fit, or be slow: keep a new disk at hand, "
+                    + "or delete any snapshots and then up to %s").formatted(excess);
             case "lacks_room" -> "too little to rebuild every disk: keep a new disk at hand, or delete %s and any snapshots"
                     .formatted(excess);
-            case "scattered" -> ("too little to rebuild every disk, by %s: the free space lies between blocks that cannot move; "
+            case "scattered" -> !copies.getAwaitedSnapshot().isEmpty()
+                    ? "too little to rebuild every disk until snapshots have expired: keep a new disk at hand"
+                    : ("too little to rebuild every disk, by %s: the free space lies between blocks that cannot move; "
                     + "delete the snapshots, mount read-write, or keep a new disk at hand").formatted(excess);
             case "needs_device" -> "too few disks to rebuild every one: keep a new disk at hand";
             default -> null;

@@ -70,7 +70,7 @@ public final class DataChoice {
                     .allMatch(copy -> !unsound.contains(copy.device()) || isRebuiltFragment(copy, chunk, unsound));
             var near = Optional.of(sound.and(chunk -> isOnAny(chunk, local))).filter(_ -> !local.isEmpty() && zoneBlocks == 0);
             ExtentSearch all = pools.dataFree()::firstFit;
-            if (withheld.hasRound() || (!withheld.blocks().isEmpty() && zoneBlocks == 0)) {
+            if (withheld.isCompacting() || (!withheld.blocks().isEmpty() && zoneBlocks == 0)) {
                 var found = new Search(rid, all.without(withheld.blocks()), count, extentsMax).besideWithheld(near, sound);
                 if (!found.isEmpty()) {
                     return found;
@@ -140,7 +140,7 @@ public final class DataChoice {
         /// Empty when the refill needs withheld blocks.
         List<Extent> besideWithheld(Optional<Predicate<Chunk>> near, Predicate<Chunk> sound) {
             return best(near, sound).orElseGet(() -> {
-                if (withheld.hasRound()) {
+                if (withheld.isCompacting()) {
                     var found = longest(sound, 1);
                     return found.isEmpty() ? longest(writable(rid), 1) : found;
                 }

@@ -15,14 +15,23 @@ public final class WithheldBlocks {
     private ExtentSet blocks = new ExtentSet();
     private CompactionRound round = CompactionRound.getDefaultInstance();
     private int lastSnapshotNr;
+    private boolean hasDraining;
 
     WithheldBlocks(ServerState state) {
         this.state = state;
     }
 
-    public void withhold(List<Extent> freeChunks) {
+    /// @param drainingChunks become free when snapshots expire
+    public void withhold(List<Extent> freeChunks, List<Extent> drainingChunks) {
         blocks = new ExtentSet(freeChunks);
+        drainingChunks.forEach(blocks::include);
+        hasDraining = !drainingChunks.isEmpty();
         Extent.of(round().getBlocksList()).forEach(blocks::include);
+    }
+
+    /// Whether even the shortest gaps come first. One new block in a draining chunk would make it wait for further snapshots.
+    boolean isCompacting() {
+        return round.getId() != 0 || hasDraining;
     }
 
     ExtentSet blocks() {
@@ -38,7 +47,7 @@ public final class WithheldBlocks {
         round = CompactionRound.getDefaultInstance();
     }
 
-    /// A snapshot ends the round at once, because each further move would store its blocks twice.
+    /// A snapshot ends the round at once, because each further move would store its blocks twice. The next round allows for that.
     public CompactionRound round() {
         return round.getId() != 0 && !isOvertakenBySnapshot() ? round : CompactionRound.getDefaultInstance();
     }

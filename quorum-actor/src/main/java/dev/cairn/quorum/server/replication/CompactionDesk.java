@@ -8,6 +8,7 @@ import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.MapFollowed;
 import dev.cairn.proto.RebuildForecast;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.decision.WithheldBlocks;
 import dev.cairn.quorum.state.ServerState;
@@ -19,6 +20,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.NullMarked;
 
 /// Keeps whole chunks free for rebuilds and metadata: it withholds them from refills, and has a mount empty further ones in rounds.
@@ -54,6 +56,9 @@ final class CompactionDesk {
     private RebuildForecast forecast = RebuildForecast.getDefaultInstance();
     private long compactedBytes = Long.MAX_VALUE;
     private long leftBytes;
+    private Occupancy.Plan plan = Occupancy.Plan.NONE;
+    private List<String> blockingSnapshots = List.of();
+    private String awaitedSnapshot = "";
 
     CompactionDesk(ServerState state, LongSupplier unixSeconds) {
         this.state = state;
@@ -85,17 +90,24 @@ final class CompactionDesk {
     /// A volume without mounts is about to get one, and rebuilds nothing before that.
     Occupancy survey(Spread spread) {
         boolean hasWorker = !workers.isEmpty() || state.mounts().isEmpty();
-        return new Occupancy(state.chunks(), state.pools(), spread, blocks -> hasWorker && !stuck.overlaps(blocks));
+        var lasting = lastingSnapshots();
+        int lastingCount = lasting.isEmpty() ? 0 : state.snapshots().all().toList().indexOf(lasting.getLast()) + 1;
+        return new Occupancy(state.chunks(), state.pools(), spread, blocks -> hasWorker && !stuck.overlaps(blocks), lastingCount);
+    }
+
+    private List<SnapshotInfo> lastingSnapshots() {
+        return SnapshotExpiry.lasting(state.snapshots().all().toList(), unixSeconds.getAsLong());
     }
 
     void describe(CopiesReport.Builder report) {
         if (state.chunks().hasOwnedDevices()) {
-            report.setForecast(forecast).setCompactionBytesLeft(leftBytes);
+            report.setForecast(forecast).setCompactionBytesLeft(leftBytes).addAllBlockingSnapshots(blockingSnapshots)
+                    .setAwaitedSnapshot(awaitedSnapshot);
         }
     }
 
     /// @param devices see [PlacementDesk#situation]
-    /// @param starved see [Occupancy#nextRound]
+    /// @param starved see [Occupancy#plan]
     /// @return whether it has looked at every chunk
     boolean tick(DecisionDraft draft, List<Object> devices, boolean starved) {
         ticks++;
@@ -110,7 +122,8 @@ final class CompactionDesk {
         if (changed || ticks >= retryAtTick) {
             stuck = new ExtentSet();
         }
-        var usage = List.<Object>of(pools.report(0, 0), state.snapshots().lastNr(), map.chunkCount(), stuck.blocks(), starved);
+        var usage = List.<Object>of(pools.report(0, 0), state.snapshots().lastNr(), map.chunkCount(), stuck.blocks(), starved,
+                lastingSnapshots().size(), map.missing().keySet().stream().anyMatch(map::isIn));
         if (!changed && takenAtStart.isEmpty() && usage.equals(surveyedUsage)) {
             return false;
         }
@@ -132,19 +145,34 @@ final class CompactionDesk {
         var occupancy = survey(spread);
         forecast = occupancy.forecast();
         compactedBytes = occupancy.isCrowded() ? occupancy.compactedBytes() : Long.MAX_VALUE;
+        if (plan.besideSnapshots() && !occupancy.mayMoveBesideSnapshots()) {
+            endRound(withheld, false);
+        }
         // A device that is out for a moment would miss all the moves.
         if (!withheld.hasRound() && !workers.isEmpty() && spread.isAllIn()) {
-            beginRound(withheld, occupancy.nextRound(starved));
+            plan = occupancy.plan(starved);
+            beginRound(withheld, plan.round());
         }
-        withheld.withhold(withheld.hasRound() ? occupancy.freeChunks() : occupancy.neededFreeChunks());
+        withheld.withhold(withheld.hasRound() ? occupancy.freeChunks() : occupancy.neededFreeChunks(), plan.draining());
+        nameSnapshots(withheld.hasRound() && plan.besideSnapshots());
         leftBytes = takenAtStart.keySet().stream().mapToLong(this::takenBlocks).sum() * Role.DATA.blockBytes();
         return true;
     }
 
-    /// Those in use or in a share. An emptied range may have given up its place already.
+    private void nameSnapshots(boolean movesBesideThem) {
+        blockingSnapshots = plan.blocked() ? lastingSnapshots().reversed().stream().map(SnapshotInfo::getName).toList() : List.of();
+        var all = state.snapshots().all().toList();
+        var blocks = state.pools().dataSnapshots();
+        awaitedSnapshot = IntStream.iterate(all.size() - 1, index -> index >= 0, index -> index - 1)
+                .filter(index -> movesBesideThem || plan.draining().stream().anyMatch(range -> blocks.isLastToKeep(index, range)))
+                .mapToObj(index -> all.get(index).getName()).findFirst().orElse("");
+    }
+
+    /// Those of live files or in a share. An emptied range may have given up its place already.
     private long takenBlocks(Extent range) {
         var pools = state.pools();
-        return range.count() - pools.freeBlocks(Role.DATA, range) - pools.unplaced(Role.DATA).blocksWithin(range.start(), range.end());
+        return range.count() - pools.freeBlocks(Role.DATA, range) - pools.unplaced(Role.DATA).blocksWithin(range.start(), range.end())
+                - pools.dataSnapshots().kept().blocksWithin(range.start(), range.end());
     }
 
     private boolean isRoundOver() {

@@ -153,11 +153,12 @@ public final class OperatorDesk {
                     + "reserve fewer, or add disks with 'cairn device add PATH DIR'");
         }
         long excessBytes = state.report().getData().getUsed() * Role.DATA.blockBytes() - limitBytes.getAsLong();
-        if (excessBytes >= 0) {
+        boolean shrinks = protection.canShrinkTo(spread, limitBytes.getAsLong());
+        if (excessBytes >= 0 && !shrinks) {
             throw new Refusal("the data is %d MiB too large for this reserve; add a device or delete files first"
                     .formatted(Math.ceilDiv(excessBytes + 1, 1 << 20)));
         }
-        if (!force && state.pools().dataSnapshots().count() > 0 && !protection.canShrinkTo(spread, limitBytes.getAsLong())) {
+        if (!force && state.pools().dataSnapshots().count() > 0 && !shrinks) {
             throw new Refusal("the free space lies between blocks of snapshots, so the volume cannot shrink by this reserve; "
                     + "delete the snapshots first, or set it for later with --force");
         }

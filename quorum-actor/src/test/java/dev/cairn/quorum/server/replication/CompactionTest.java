@@ -15,6 +15,7 @@ import dev.cairn.proto.RebuildForecast.Verdict;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.planner.Spread;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SplittableRandom;
@@ -64,7 +65,7 @@ class CompactionTest {
 
     private void delete(Extent blocks) {
         pools.freeDataInto(MOUNT, blocks);
-        pools.returnData(MOUNT, blocks);
+        pools.dataShare(MOUNT).toList().forEach(freed -> pools.returnData(MOUNT, freed));
     }
 
     /// Returns how many blocks have found room.
@@ -100,7 +101,8 @@ class CompactionTest {
                 return;
             }
             Extent.of(round.getBlocksList()).stream().flatMap(range -> volume.map.chunks(Role.DATA, range).stream()).forEach(part -> {
-                var used = pools.dataFree().outside(part.blocks());
+                var used = pools.dataFree().outside(part.blocks()).stream()
+                        .flatMap(blocks -> pools.dataSnapshots().kept().outside(blocks).stream()).toList();
                 movedBlocks += write(Extent.blocks(used));
                 used.forEach(this::delete);
             });
@@ -126,7 +128,7 @@ class CompactionTest {
             if (seed % 3 == 1) {
                 settle();
             } else if (seed % 3 == 2) {
-                pools.createSnapshot();
+                volume.snapshot(false);
             }
             var verdict = verdict();
             boolean denied = verdict == Verdict.LACKS_ROOM || verdict == Verdict.SCATTERED;
@@ -178,7 +180,7 @@ class CompactionTest {
         settle();
         assertThat(movedBlocks).isBetween(1L, pools.policy().dataBlocks() / 5);
         write(pools.policy().dataBlocks() / 8);
-        pools.createSnapshot();
+        volume.snapshot(false);
         assertThat(verdict()).isEqualTo(Verdict.FITS);
         long free = pools.dataFree().blocks();
         assertThat(write(free)).isEqualTo(free);
@@ -189,13 +191,122 @@ class CompactionTest {
     void blocks_of_snapshots_stay_and_the_forecast_says_so() {
         make("4+2", 1, 8);
         perforate(16, 0.35, 1);
-        pools.createSnapshot();
+        volume.snapshot(false);
         assertThat(verdict()).isEqualTo(Verdict.SCATTERED);
+        assertThat(volume.report().getBlockingSnapshotsList()).containsExactly("s1");
         assertThat(isRebuiltWithout(3)).isFalse();
         assertThat(movedBlocks).isZero();
-        pools.deleteSnapshot(0);
+        volume.deleteSnapshot(1);
         settle();
         assertThat(volume.report().getUnderprotectedBytes()).isZero();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2, 4, 0.36, true", "4+2, 8, 0.35, false", "4+2, 8, 0.26, true"})
+    void compaction_beside_rolling_snapshots_leaves_half_of_the_free_space(String form, int disks, double part, boolean scheduled) {
+        make(form, 1, disks);
+        perforate(12, part, 1);
+        long freeBlocks = pools.dataFree().blocks();
+        volume.deleteSnapshot(volume.snapshot(scheduled));
+        volume.snapshot(scheduled);
+        volume.snapshot(scheduled);
+        settle();
+        assertThat(volume.report().getAwaitedSnapshot()).isEqualTo("s3");
+        assertThat(volume.report().getForecast().getReservable()).isTrue();
+        for (int hour = 0; hour < 6; hour++) {
+            assertThat(pools.dataFree().blocks()).isGreaterThanOrEqualTo(freeBlocks / 2 - 100 * hour);
+            write(100);
+            volume.deleteSnapshot(volume.snapshot(scheduled) - 2);
+            settle();
+        }
+        assertThat(pools.dataFree().blocks()).isEqualTo(freeBlocks - 600);
+        assertThat(verdict()).isEqualTo(Verdict.FITS);
+        assertThat(volume.report().getAwaitedSnapshot()).isEmpty();
+        assertThat(isRebuiltWithout(3)).isTrue();
+    }
+
+    @Test
+    void a_round_beside_snapshots_ends_when_programs_need_the_space() {
+        make("4+2", 1, 8);
+        perforate(20, 0.25, 1);
+        volume.snapshot(true);
+        verdict();
+        assertThat(volume.followRound(0).getBlocksList()).isNotEmpty();
+        volume.fill(0.85);
+        verdict();
+        assertThat(volume.followRound(0).getBlocksList()).isEmpty();
+    }
+
+    @Test
+    void a_snapshot_that_is_no_longer_replaced_is_named() {
+        make("4+2", 1, 8);
+        perforate(16, 0.35, 1);
+        volume.deleteSnapshot(volume.snapshot(false));
+        volume.snapshot(false);
+        volume.snapshot(true);
+        settle();
+        assertThat(volume.report().getBlockingSnapshotsList()).isEmpty();
+        volume.nowNanos += Duration.ofDays(9).toNanos();
+        verdict();
+        assertThat(volume.report().getBlockingSnapshotsList()).containsExactly("s2");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2, 3, 9", "4+2, 3, 18"})
+    void the_warning_comes_while_the_reserve_is_still_granted(String form, int machines, int disks) {
+        make(form, machines, disks);
+        volume.fill(0.6);
+        assertThat(verdict()).isEqualTo(Verdict.FITS);
+        assertThat(volume.report().getForecast().getRoomLow()).isFalse();
+        while (!volume.report().getForecast().getRoomLow()) {
+            volume.fill(0.1);
+            volume.snapshot(false);
+            assertThat(verdict()).isEqualTo(Verdict.FITS);
+        }
+        assertThat(volume.report().getForecast().getReservable()).isTrue();
+        assertThat(order(volume.map.policy().toBuilder().setReservedDisks(1)).hasRefused()).isFalse();
+    }
+
+    @Test
+    void a_rebuild_that_needs_thousands_of_gaps_is_not_promised_and_a_new_disk_gets_whole_chunks() {
+        make("2", 1, 12);
+        perforate(16, 0.15, 1);
+        volume.snapshot(false);
+        assertThat(verdict()).isEqualTo(Verdict.SCATTERED);
+        assertThat(volume.report().getForecast().getRoomLow()).isTrue();
+        int chunkCount = volume.map.chunkCount();
+        assertThat(isRebuiltWithout(3)).isFalse();
+        replace(3);
+        assertThat(volume.map.chunkCount()).isLessThan(2 * chunkCount);
+    }
+
+    private void replace(int nr) {
+        volume.add("a", 256 * MIB);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(nr)).hasRefused()).isFalse();
+        settle();
+        assertThat(volume.report().getUnderprotectedBytes()).isZero();
+        assertThat(volume.map.device(nr)).isNull();
+    }
+
+    @Test
+    void packed_blocks_keep_their_former_copies_until_the_verification_and_fit_on_a_new_disk() {
+        make("4+2", 1, 6);
+        var filled = pools.dataFree().toList();
+        volume.fill(1);
+        filled.stream().flatMap(blocks -> blocks.pieces(100).stream()).filter(two -> two.count() == 100)
+                .forEach(two -> delete(new Extent(two.start(), 50)));
+        volume.snapshot(false);
+        long before = volume.totalBytes(Role.METADATA);
+        volume.useMetadata(before * 2 / 5);
+        volume.verifies = false;
+        settle();
+        assertThat(volume.map.chunksWithLeavingCopies()).isNotEmpty();
+        assertThat(volume.report().getUnderprotectedBytes()).isZero();
+        volume.verifies = true;
+        settle();
+        assertThat(volume.totalBytes(Role.METADATA)).isGreaterThan(before * 6 / 5 - MIB);
+        volume.setOut(3, true);
+        replace(3);
     }
 
     @Test
@@ -228,7 +339,7 @@ class CompactionTest {
         settle();
         assertThat(volume.totalBytes(Role.DATA)).isBetween(outlook.getDataBytes() - 4 * MIB, outlook.getDataBytes());
         volume.fill(1);
-        pools.createSnapshot();
+        volume.snapshot(false);
         for (int nr = 2; nr < 2 + reserve; nr++) {
             assertThat(verdict()).isEqualTo(Verdict.FITS);
             assertThat(isRebuiltWithout(nr)).isTrue();
@@ -247,22 +358,22 @@ class CompactionTest {
     void a_reserve_for_which_snapshots_leave_no_room_is_refused() {
         make("2", 1, 3);
         perforate(2, 0.5, 1);
-        pools.createSnapshot();
+        volume.snapshot(false);
         settle();
         assertThat(order(CopyPolicy.newBuilder().setReservedDisks(1)).getRefused().getWhy()).contains("delete the snapshots");
-        pools.deleteSnapshot(0);
+        volume.deleteSnapshot(1);
         var accepted = order(CopyPolicy.newBuilder().setReservedDisks(1)).getCopiesReport().getOutlook();
         settle();
         assertThat(volume.totalBytes(Role.DATA)).isLessThanOrEqualTo(accepted.getDataBytes());
     }
 
     @ParameterizedTest
-    @CsvSource({"2, 2, 256, true", "2, 2, 2, false", "4+2, 6, 256, true", "4+2, 6, 8, false"})
+    @CsvSource({"2, 2, 256, true", "2, 2, 2, false", "4+2, 6, 256, true", "4+2, 6, 8, false", "2, 2, 2, true", "4+2, 7, 10, true"})
     void metadata_grows_into_the_space_of_deleted_files(String form, int disks, int fileBlocks, boolean snapshot) {
         make(form, 1, disks);
         perforate(fileBlocks, 0.5, 1);
         if (snapshot) {
-            pools.createSnapshot();
+            volume.snapshot(false);
         }
         long before = volume.totalBytes(Role.METADATA);
         volume.useMetadata(before * 2 / 3);

@@ -95,10 +95,10 @@ class FreeExtentsTest {
         volume.followRound(0);
         measure("a tick that plans compaction", 100, volume::tick);
         measure("a refill", REPEATS, () -> assertThat(volume.draft.dataChoice.choose(RID, 0, 512)).isNotEmpty());
-        pools.createSnapshot();
+        int snapshot = volume.snapshot(false);
         freeScatteredBlocks(1000 * REPEATS);
         pools.limitDeletions(0);
-        pools.deleteSnapshot(0);
+        volume.deleteSnapshot(snapshot);
         measure("a slice of a snapshot's deletion", 5, () -> pools.reclaim(4096));
         volume.setOut(5, true);
         volume.nowNanos += Spread.REBUILD_AFTER.toNanos();
@@ -116,7 +116,29 @@ class FreeExtentsTest {
                 volume.map.chunkCount(), mapBytes, volume.copies.copiedBytes());
         assertThat(volume.tickBytesMax).isLessThan(2 * MIB);
         assertThat((long) mapBytes).isLessThan(4 * MIB);
-        assertThat(volume.copies.copiedBytes() > 0 || reachedPercent == 100).as("free chunks are used for the rebuild").isTrue();
+        if (reachedPercent == 100) {
+            emptyChunksOfRound(40);
+            volume.plan();
+            volume.runJob();
+        }
+        assertThat(volume.copies.copiedBytes()).isPositive();
+        assertThat(bytesWithNewCopies()).as("free chunks are used for the rebuild").isPositive();
+    }
+
+    /// Deletes what a compactor would move.
+    private void emptyChunksOfRound(int count) {
+        var pools = volume.state.pools();
+        var round = Extent.of(volume.followRound(0).getBlocksList());
+        assertThat(round).as("compaction makes room for the rebuild").hasSizeGreaterThan(count);
+        for (var chunk : round.subList(0, count)) {
+            pools.dataFree().outside(chunk).stream().filter(pools::dataIsUsed).forEach(blocks -> pools.freeDataInto(MOUNT, blocks));
+        }
+        pools.dataShare(MOUNT).toList().forEach(blocks -> pools.returnData(MOUNT, blocks));
+    }
+
+    private long bytesWithNewCopies() {
+        int width = Spread.code(volume.map.policy()).width();
+        return volume.bytesOf(Role.DATA, chunk -> chunk.isOn(5) && volume.map.copiesIn(chunk).size() == width);
     }
 
     @Test

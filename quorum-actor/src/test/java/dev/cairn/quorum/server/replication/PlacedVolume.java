@@ -18,6 +18,7 @@ import dev.cairn.proto.MapFollowed;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.Verification;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
@@ -124,6 +125,18 @@ public final class PlacedVolume {
         var blocks = new ExtentSet(pools.dataFree().toList()).takeLowest((long) (pools.dataFree().blocks() * part));
         pools.grant(MOUNT, List.of(), blocks);
         blocks.forEach(extent -> pools.useData(MOUNT, extent));
+    }
+
+    /// Returns its number.
+    int snapshot(boolean scheduled) {
+        int nr = state.snapshots().lastNr() + 1;
+        draft.emit(ServerEvent.newBuilder().setSnapshotCreated(
+                SnapshotInfo.newBuilder().setNr(nr).setName("s" + nr).setScheduled(scheduled).setCreatedSeconds(seconds())));
+        return nr;
+    }
+
+    void deleteSnapshot(int nr) {
+        draft.emit(ServerEvent.newBuilder().setSnapshotDeleted(nr));
     }
 
     void useMetadata(long bytes) {
