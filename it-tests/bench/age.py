@@ -3,11 +3,15 @@
 
 rounds  fills 4+2 on eight small disks to ENOSPC, deletes a random half and loses a disk, five times. A sixth disk dies when
         the volume is full, with a reserve and a snapshot. Then it checks the volume.
-stream  compares the read of a large file in a new volume and in an aged one that is 80 % full, on the modelled disks of scrub.py."""
+stream  compares the read of a large file in a new volume and in an aged one that is 80 % full, on the modelled disks of scrub.py.
+rebuild compares a dead disk's rebuild in a new volume and in one that was full and has rolling snapshots, on such disks."""
 import argparse
 import contextlib
+import ctypes
+import itertools
 import json
 import os
+import random
 import shutil
 import signal
 import statistics
@@ -21,6 +25,8 @@ import streams
 from size import age, cairn, copies, run, wait_until
 
 SPEED_RATIO_MIN = 0.7
+REBUILD_RATIO_MAX = 2
+PUNCH_HOLE = 3
 MEDIAN_BYTES = 64 << 10
 
 
@@ -91,10 +97,72 @@ def stream(cleanup, form):
     return aged / new >= SPEED_RATIO_MIN
 
 
+def fill(path, part):
+    """Fills this part of the volume, without zeros, because repair writes none."""
+    piece = os.urandom(scrub.MIB)
+    with open(path, "wb", buffering=0) as file:
+        while (usage := shutil.disk_usage(path)).used < part * usage.total and usage.free > 4 * len(piece):
+            file.write(piece)
+        os.fsync(file.fileno())
+
+
+def perforate(path, part):
+    """Leaves the gaps that the deletion of this part of many small files would."""
+    lot, fallocate, at = random.Random(1), ctypes.CDLL(None, use_errno=True).fallocate, 0
+    with open(path, "r+b") as file:
+        while at < path.stat().st_size:
+            length = (1 + int(MEDIAN_BYTES * lot.lognormvariate(0, 1)) // 4096) * 4096
+            if lot.random() < part and fallocate(file.fileno(), PUNCH_HOLE, ctypes.c_int64(at), ctypes.c_int64(length)):
+                raise OSError(ctypes.get_errno(), "cannot punch a hole")
+            at += length
+        os.fsync(file.fileno())
+
+
+def rebuild_seconds_per_mib(cleanup, form, aged):
+    disks, disk_size, part = (7, "256M", 0.68) if "+" in form else (4, "384M", 0.62)
+    cluster = scrub.Cluster(cleanup, 1, disks, disk_size, options=("--data", form))
+    mount, state = cluster.mounts[0], cluster.work / "state0"
+    cairn("copies", "--rebuild-after", 2, mount)
+    fill(mount / "file", 1 if aged else part)
+    if aged:
+        cairn("snapshot", "create", "s0", mount)
+        perforate(mount / "file", 1 - part)
+        for nr in itertools.count(1):
+            cairn("snapshot", "create", f"s{nr}", mount)
+            cairn("snapshot", "delete", f"s{nr - 1}", mount)
+            time.sleep(5)    # until the server has looked at the chunks again
+            wait_until("the compaction", lambda: not copies(state)["compaction_bytes_left"])
+            if copies(state)["rebuild_forecast"] == "fits":
+                break
+            if nr == 10:
+                sys.exit(f"compaction does not make the rebuild fit: {copies(state)}")
+    dead = max(json.loads(cairn("device", "list", "--json", mount))["devices"], key=lambda one: one["used_bytes"])
+    cluster.drop_caches()
+    os.truncate(cluster.work / f"image{cluster.loops.index(dead['path'])}", 0)
+    wait_until("the disk's death", lambda: run("losetup", "-c", dead["path"]) or copies(state)["underprotected_bytes"])
+    samples = []
+    while len(samples) % 20 or copies(state)["underprotected_bytes"]:
+        samples.append((time.monotonic(), sum(int((cluster.work / f"disk{nr}/counts").read_text().split()[11]) for nr in range(disks))))
+        time.sleep(0.05)
+    written = samples[-1][1] - samples[0][1]
+    first, last = (next(when for when, mib in samples if mib - samples[0][1] >= share * written) for share in (0.05, 0.95))
+    print(f"{'aged' if aged else 'new'}: {dead['used_bytes'] >> 20} MiB rebuilt and {written} written, from 5 to 95 % in {last - first:.1f} s",
+          flush=True)
+    return (last - first) / (dead["used_bytes"] >> 20)
+
+
+def rebuild(cleanup, form):
+    new = rebuild_seconds_per_mib(cleanup, form, aged=False)
+    cleanup.close()
+    ratio = rebuild_seconds_per_mib(cleanup, form, aged=True) / new
+    print(f"a byte takes {ratio:.2f} times as long in the aged volume (target {REBUILD_RATIO_MAX})")
+    return ratio <= REBUILD_RATIO_MAX
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("job", choices=("rounds", "stream"))
+    parser.add_argument("job", choices=("rounds", "stream", "rebuild"))
     parser.add_argument("--data", default="4+2", help="as for cairn up")
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:
-        sys.exit(not {"rounds": rounds, "stream": stream}[options.job](stack, options.data))
+        sys.exit(not {"rounds": rounds, "stream": stream, "rebuild": rebuild}[options.job](stack, options.data))

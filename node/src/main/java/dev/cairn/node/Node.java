@@ -7,6 +7,7 @@ import dev.cairn.node.admin.AdminHttp;
 import dev.cairn.node.admin.CopyOrders;
 import dev.cairn.node.admin.ManagedNode;
 import dev.cairn.node.cluster.CopiesView;
+import dev.cairn.node.cluster.Headroom;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
@@ -317,7 +318,10 @@ final class Node implements ManagedNode, AutoCloseable {
         conditions.addAll(host.conditions());
         notifier.flatMap(Notifier::condition).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
-                .ifPresent(copies -> conditions.addAll(copies.conditions()));
+                .ifPresent(copies -> {
+                    conditions.replaceAll(found -> Headroom.withBorrowedSpace(found, copies.report()));
+                    conditions.addAll(copies.conditions());
+                });
         Optional.ofNullable(cluster).flatMap(ClusterWatch::scrubOverdue).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copiesOverdue).ifPresent(conditions::add);
         Optional.ofNullable(cluster).map(ClusterWatch::tierConditions).ifPresent(conditions::addAll);

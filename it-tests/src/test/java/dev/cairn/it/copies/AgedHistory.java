@@ -10,10 +10,12 @@ import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.it.Ageing;
 import dev.cairn.it.copies.Violation.Kind;
+import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.RebuildForecast.Verdict;
+import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.planner.Spread;
@@ -22,6 +24,7 @@ import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -33,21 +36,25 @@ import java.util.stream.IntStream;
 
 /// A whole cluster that was filled to ENOSPC and has lost files at random. Then programs work, a machine fails during the compaction,
 /// and a disk dies. Disks and files are so small that the gaps are too short to give up their places, as on a large volume.
+/// The seed chooses between no snapshot, one that stays, and rolling ones.
 final class AgedHistory extends ClusterHistory {
     private static final int DISK_BYTES = 40 << 20;
     private static final int DISKS = 9;
+    private static final int ROLLS_MAX = 20;
 
     private final Set<String> agedPaths = new TreeSet<>();
     private List<String> attributes = List.of();
     private final Code code;
     private final boolean reserves;
     private final boolean keepsSnapshot;
+    private final boolean rollsSnapshots;
 
     AgedHistory(long seed, Omission omission, Consumer<String> log) {
         super(seed, omission, log);
         code = Code.parse(seed % 2 == 0 ? "2" : "4+2");
         reserves = seed % 5 == 4;
-        keepsSnapshot = reserves || seed % 5 == 0;
+        rollsSnapshots = seed % 5 == 1 || seed % 5 == 3;
+        keepsSnapshot = seed % 5 != 2;
     }
 
     @Override
@@ -76,9 +83,15 @@ final class AgedHistory extends ClusterHistory {
         await("the policy does not take effect", () -> isProtected() && isRepaired(original)
                 && Spread.code(original.term.state.chunks().policy()).equals(code));
         age();
+        if (rollsSnapshots) {
+            rollSnapshots();
+        }
         time.sleep(upTo(10 * SECOND));
         failOneMachine();
         time.sleep(3 * SECOND);
+        if (rollsSnapshots) {
+            rollUntilCompacted();
+        }
         var verdict = report().orElseThrow().getForecast().getVerdict();
         count("forecast " + verdict);
         var dead = any(ownedDisks());
@@ -111,6 +124,29 @@ final class AgedHistory extends ClusterHistory {
                 advanced.ifPresent(now -> leftBytes.set(now.getUnderprotectedBytes()));
                 return advanced.isPresent();
             });
+        }
+    }
+
+    /// Makes a snapshot, and then deletes all earlier ones.
+    private void rollSnapshots() {
+        var mount = original.running().getFirst().mount;
+        var changes = new ArrayList<ChangeSnapshots.Builder>();
+        changes.add(ChangeSnapshots.newBuilder().setCut(ChangeSnapshots.Create.newBuilder().setName("s" + ledger.newStamp())));
+        original.replay(original.log).snapshots().all().forEach(old ->
+                changes.add(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(old.getName()))));
+        mount.spawn(() -> changes.forEach(change ->
+                mount.run(Hold.READ, null, tx -> tx.ask(ServerRequest.newBuilder().setChangeSnapshots(change)), () -> {})));
+    }
+
+    private void rollUntilCompacted() {
+        for (int rolls = 0; report().filter(now -> now.getAwaitedSnapshot().isEmpty() && now.getBlockingSnapshotsCount() == 0).isEmpty();
+                rolls++) {
+            if (rolls == ROLLS_MAX) {
+                throw new Violation(Kind.STUCK, "compaction does not end beside rolling snapshots: " + report());
+            }
+            count("snapshots that compaction awaits");
+            rollSnapshots();
+            time.sleep(15 * SECOND);
         }
     }
 

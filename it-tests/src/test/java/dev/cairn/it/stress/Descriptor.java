@@ -10,10 +10,10 @@ import java.lang.foreign.ValueLayout;
 import java.nio.file.Path;
 
 /// An open file. Methods that return a number return the kernel's answer: a count, or the negated errno.
-record Descriptor(int fd, Path path) implements AutoCloseable {
+public record Descriptor(int fd, Path path) implements AutoCloseable {
     private static final int READ_BYTES = 1 << 20;
 
-    static Descriptor open(Path path, int flags) {
+    public static Descriptor open(Path path, int flags) {
         return new Descriptor((int) ok("open " + path, SELF.open(path.toString(), flags, 0644)), path);
     }
 

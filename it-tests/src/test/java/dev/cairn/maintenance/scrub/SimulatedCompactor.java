@@ -18,7 +18,7 @@ public final class SimulatedCompactor {
 
     public SimulatedCompactor(Submitter mount, Supplier<MountStatus> status, ChunkIo io, Waiting time, Executor fibers, Runnable moved) {
         view = new ScrubView(mount, status, io, time, () -> false);
-        compactor = new Compactor(view, _ -> moved.run());
+        compactor = new Compactor(view, Runnable::run, _ -> moved.run());
         this.fibers = fibers;
     }
 

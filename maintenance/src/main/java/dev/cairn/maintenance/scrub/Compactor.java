@@ -22,8 +22,14 @@ import dev.cairn.transaction.ReadTx;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
 import java.util.function.LongConsumer;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.NullMarked;
@@ -31,21 +37,26 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// Moves the blocks of files out of the ranges of a round of compaction. No item leads from a block to its file, so it walks over all
-/// committed extents without locks, and locks only the files that it moves. What it cannot move stays for a later round. One thread.
+/// committed extents without locks, and locks only the files that it moves. What it cannot move stays for a later round.
+/// One thread makes the steps, and a step moves a piece of several files at once, because each read waits for a seek.
 @NullMarked
 final class Compactor {
+    static final int FILES_AT_ONCE = 8;
     private static final Logger LOG = LoggerFactory.getLogger(Compactor.class);
     private static final int ITEMS_PER_STEP = 1024;
+    /// The walk for further files pauses at so many parts.
+    private static final int WAITING_PARTS_MAX = 4096;
     private static final int MOVE_BLOCKS_MAX = Stripes.BLOCKS;
     /// To find out whether the mount is read-only, the node has to parse the kernel's table of mounts.
     private static final int IDLE_STEPS_PER_CHECK = 20;
-
-    private record Move(long ino, Mapping part) {}
+    private static final ThreadLocal<MemorySegment> BUFFERS =
+            ThreadLocal.withInitial(() -> Arena.ofAuto().allocate((long) MOVE_BLOCKS_MAX * Sizes.BLOCK_BYTES, Sizes.BLOCK_BYTES));
 
     private final ScrubView live;
     private final LongConsumer movedBytes;
-    private final Deque<Move> moves = new ArrayDeque<>();
-    private MemorySegment buffer = MemorySegment.NULL;
+    private final Executor movers;
+    /// By inode, the parts that have yet to move.
+    private final Map<Long, Deque<Mapping>> moves = new LinkedHashMap<>();
     private long roundId;
     private ExtentSet ranges = new ExtentSet();
     /// The walk goes on at this block of this file.
@@ -58,7 +69,8 @@ final class Compactor {
     private boolean needsNewest;
     private long idleSteps;
 
-    Compactor(ScrubView live, LongConsumer movedBytes) {
+    Compactor(ScrubView live, Executor movers, LongConsumer movedBytes) {
+        this.movers = movers;
         this.live = live;
         this.movedBytes = movedBytes;
     }
@@ -77,10 +89,10 @@ final class Compactor {
         }
         if (round.getId() != roundId) {
             begin(round);
-        } else if (!moves.isEmpty()) {
-            move(moves.removeFirst());
-        } else if (!walked) {
+        } else if (!walked && moves.size() < FILES_AT_ONCE && moves.values().stream().mapToInt(Deque::size).sum() < WAITING_PARTS_MAX) {
             walk();
+        } else if (!moves.isEmpty()) {
+            moveSome();
         } else {
             orders.finish(round);
         }
@@ -147,21 +159,46 @@ final class Compactor {
             if (Scrubbing.isMovable(extent)) {
                 for (var blocks : ranges.within(extent.place(), extent.blocks().end(), Integer.MAX_VALUE)) {
                     long first = extent.first() + blocks.start() - extent.place();
-                    moves.add(new Move(inode.ino, extent.slice(first, first + blocks.count())));
+                    moves.computeIfAbsent(inode.ino, _ -> new ArrayDeque<>()).add(extent.slice(first, first + blocks.count()));
                 }
             }
         }
         return extentsMax;
     }
 
-    private void move(Move move) throws DeviceException {
-        var part = move.part;
-        try {
-            long doneBlocks = part.unwritten() ? live.moveUnwritten(move.ino, part)
-                    : rewrite(move.ino, part.slice(part.first(), Math.min(part.end(), part.first() + MOVE_BLOCKS_MAX)));
-            if (doneBlocks < part.count()) {
-                moves.addFirst(new Move(move.ino, part.slice(part.first() + doneBlocks, part.end())));
+    private void moveSome() throws DeviceException {
+        var running = new ArrayList<CompletableFuture<Void>>();
+        for (var file : moves.entrySet()) {
+            if (running.size() == FILES_AT_ONCE || running.stream().anyMatch(CompletableFuture::isCompletedExceptionally)) {
+                break;
             }
+            running.add(CompletableFuture.runAsync(() -> moveNext(file.getKey(), file.getValue()), movers));
+        }
+        try {
+            CompletableFuture.allOf(running.toArray(CompletableFuture<?>[]::new)).join();
+        } catch (CompletionException e) {
+            if (e.getCause() instanceof DeviceException cause) {
+                throw cause;
+            }
+            if (e.getCause() instanceof Error cause) {
+                throw cause;
+            }
+            throw e.getCause() instanceof RuntimeException cause ? cause : e;
+        } finally {
+            moves.values().removeIf(Deque::isEmpty);
+        }
+    }
+
+    private void moveNext(long ino, Deque<Mapping> parts) {
+        var part = parts.removeFirst();
+        try {
+            long doneBlocks = part.unwritten() ? live.moveUnwritten(ino, part)
+                    : rewrite(ino, part.slice(part.first(), Math.min(part.end(), part.first() + MOVE_BLOCKS_MAX)));
+            if (doneBlocks < part.count()) {
+                parts.addFirst(part.slice(part.first() + doneBlocks, part.end()));
+            }
+        } catch (DeviceException e) {
+            throw new CompletionException(e);
         } catch (Errno.Failure e) {
             if (e.errno() != Errno.ESTALE && e.errno() != Errno.ENOSPC) {
                 throw e;
@@ -171,9 +208,7 @@ final class Compactor {
 
     /// Returns how many blocks have moved, or have to stay.
     private long rewrite(long ino, Mapping part) throws DeviceException {
-        if (buffer.byteSize() == 0) {
-            buffer = Arena.ofAuto().allocate((long) MOVE_BLOCKS_MAX * Sizes.BLOCK_BYTES, Sizes.BLOCK_BYTES);
-        }
+        var buffer = BUFFERS.get();
         var read = new DataPlan();
         live.get(tx -> {
             Scrubbing.planRead(tx, ino, part, read);

@@ -87,8 +87,6 @@ public final class Scrubber implements AutoCloseable {
     private final Worker repairer = new Worker("damage", TIDY_EVERY, this::work);
     /// Apart from the repairer, which may wait for a tier.
     private final Worker tender = new Worker("scrub", TEND_EVERY, this::tendPasses);
-    private final Compactor compactor;
-    private final Worker compacting = new Worker("compaction", TEND_EVERY, this::compact);
     private final Object saving = new Object();
     private ScrubReport saved;
     private volatile boolean closed;
@@ -125,8 +123,6 @@ public final class Scrubber implements AutoCloseable {
         pass = new Pass(around, this::newInspection, saved);
         verifications = new Verifications(around, this::newInspection, saved.getVerificationsList());
         repaired = Counter.builder("cairn.data.repaired.blocks").description("Damaged blocks replaced from a tier").register(meters);
-        var moved = Counter.builder("cairn.compaction.moved.bytes").description("File data that compaction has moved").register(meters);
-        compactor = new Compactor(mount, bytes -> moved.increment((double) bytes));
     }
 
     /// Resumes the scrub that `stateFile` describes, if it was running.
@@ -142,7 +138,6 @@ public final class Scrubber implements AutoCloseable {
         scrubber.retryRepairs();
         scrubber.repairer.start();
         scrubber.tender.start();
-        scrubber.compacting.start();
         return scrubber;
     }
 
@@ -261,13 +256,11 @@ public final class Scrubber implements AutoCloseable {
             passes.addAll(verifications.cancel());
         }
         tender.close();
-        compacting.close();
         repairer.close();
         mount.close();
         try {
             long endNanos = System.nanoTime() + ENDS_WITHIN.toNanos();
             boolean ended = repairer.close(ENDS_WITHIN);
-            ended &= compacting.close(Duration.ofNanos(endNanos - System.nanoTime()));
             for (var one : passes) ended &= one.join(Duration.ofNanos(endNanos - System.nanoTime()));
             if (!ended) log.warn("the scrub still waits for a device, a tier or the server; unmounting anyway");
         } catch (InterruptedException e) {
@@ -296,13 +289,6 @@ public final class Scrubber implements AutoCloseable {
             for (var run = nextSuspectRun(); run != null; run = nextSuspectRun()) newInspection().inspectInSnapshots(run);
         } finally {
             endReview();
-        }
-    }
-
-    private void compact() throws DeviceException {
-        boolean hasWork = true;
-        while (hasWork && !closed) {
-            hasWork = compactor.step();
         }
     }
 

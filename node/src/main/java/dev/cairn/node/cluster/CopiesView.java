@@ -127,6 +127,7 @@ public sealed class CopiesView permits PairView {
                     false).copies();
             copies.getOutlookBuilder().setDataForm(after.getDataForm()).setDataBytes(outlook.getDataBytes())
                     .setDataBytesBefore(outlook.getDataBytesBefore()).setSurvives(after.getSurvives())
+                    .setConversionRounds(outlook.getConversionRounds())
                     .setSurvivesMachines(after.getSurvivesMachines()).setSurvivesDevices(after.getSurvivesDevices());
         }
     }

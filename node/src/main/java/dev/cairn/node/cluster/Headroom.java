@@ -8,7 +8,7 @@ import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.NullMarked;
 
-/// Tells operators about the room for the next rebuild.
+/// Tells operators about the room for the next rebuild, and about the room that background work holds.
 @NullMarked
 public final class Headroom {
     private static final int SNAPSHOTS_NAMED_MAX = 3;
@@ -29,6 +29,14 @@ public final class Headroom {
                 : "the room to rebuild a dead disk is running out") + ", and no reserve has been chosen" + why;
         return Optional.of(new Condition(Name.REBUILD_ROOM_LOW, what, (forecast.getReservable() ? ""
                 : "add a device, or delete files or snapshots, and then ") + Name.REBUILD_ROOM_LOW.action));
+    }
+
+    /// Adds to `data-low` the background work that will give space back.
+    public static Condition withBorrowedSpace(Condition found, CopiesReport report) {
+        var borrower = report.hasUnconvertedBytes() && report.getConversionWait() == CopiesReport.ConversionWait.FOR_NOTHING
+                ? Optional.of("; the conversion has borrowed up to half of the free space until its round ends")
+                : obstacle(List.of(), report.getAwaitedSnapshot()).map("; compaction "::concat);
+        return found.name() != Name.DATA_LOW ? found : new Condition(found.name(), found.what() + borrower.orElse(""), found.action());
     }
 
     /// How snapshots hold compaction up, as the rest of a sentence about it.

@@ -9,6 +9,7 @@ import dev.cairn.fuse.calls.MountParking;
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.Transport;
+import dev.cairn.maintenance.scrub.Compaction;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.proto.NodeSummary;
@@ -51,6 +52,7 @@ public final class LocalMount {
     private final RegisteredMount registered;
     public final FuseSession session;
     public final Scrubber scrubber;
+    private final Compaction compaction;
     private final MeterRegistry meters;
     private final Set<Meter> metersBefore;
     private final Consumer<LocalMount> onEnd;
@@ -70,6 +72,7 @@ public final class LocalMount {
         this.scrubber = scrubber;
         this.meters = meters;
         this.metersBefore = metersBefore;
+        compaction = Compaction.start(registered.mount(), session::isReadOnly, meters);
     }
 
     /// Returns when the kernel's requests are served. `onEnd` is told when the mount has ended and everything is committed,
@@ -228,6 +231,7 @@ public final class LocalMount {
     // The kernel's side has gone: nothing new can come, and what has come is made durable.
     private void sessionEnded() {
         if (!ending.compareAndSet(false, true)) return;
+        compaction.close();
         scrubber.close();
         registered.mount().stop().whenComplete((errno, failure) -> {
             if (failure != null) LOG.error("{}: the mount could not be stopped", mount.dir(), failure);

@@ -29,6 +29,26 @@ class CopiesViewTest {
     }
 
     @Test
+    void low_room_for_a_rebuild_is_a_warning_until_a_reserve_or_none_is_chosen() {
+        var report = report("a", "b", "c");
+        report.getForecastBuilder().setRoomLow(true).setReservable(true);
+        assertThat(view(report, 3, 3).conditions()).extracting(Condition::name).containsExactly(Name.REBUILD_ROOM_LOW);
+        report.getPolicyBuilder().setReservedDisks(1);
+        assertThat(view(report, 3, 3).conditions()).isEmpty();
+        report.addBlockingSnapshots("audit").getForecastBuilder().setExcessBytes(1);
+        assertThat(view(report, 3, 3).conditions().getFirst().what()).contains("a reserve is set", "delete snapshot audit");
+        report.getPolicyBuilder().setReservedDisks(0).setReserveDeclined(true);
+        assertThat(view(report, 3, 3).conditions()).isEmpty();
+    }
+
+    @Test
+    void a_full_volume_names_the_conversion_that_has_borrowed_its_space() {
+        var full = new Condition(Name.DATA_LOW, "full");
+        assertThat(Headroom.withBorrowedSpace(full, report("a").build())).isEqualTo(full);
+        assertThat(Headroom.withBorrowedSpace(full, report("a").setUnconvertedBytes(1).build()).what()).contains("conversion has borrowed");
+    }
+
+    @Test
     void a_start_explains_only_the_disks_of_the_starting_node() {
         var report = report("a", "b");
         assertThat(view(report, 3, 3).lacksOnlyDisksOf("a")).isFalse();

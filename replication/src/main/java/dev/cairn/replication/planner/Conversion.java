@@ -2,6 +2,7 @@ package dev.cairn.replication.planner;
 
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.Code;
 import dev.cairn.replication.planner.Room.Domain;
 import java.util.ArrayDeque;
 import java.util.Collections;
@@ -21,7 +22,7 @@ import org.jspecify.annotations.NullMarked;
 /// A chunk needs room for both codes until the new one is verified. So the conversion goes in **rounds**, which take half of the free
 /// room and leave the other half to writers. The map is its only stored state.
 @NullMarked
-final class Conversion {
+public final class Conversion {
     /// A round begins when the last one holds less than this part of the free room, so an unreadable chunk stops no other one.
     private static final int STRAGGLERS_PART = 8;
     /// More and smaller rounds would cut the map into crumbs. A conversion that makes room needs no limit, because its rounds grow.
@@ -52,6 +53,19 @@ final class Conversion {
                 .sorted(Comparator.<Piece, Role>comparing(piece -> piece.chunk.space())
                         .thenComparing(piece -> !piece.chunk.hasOtherCodeThan(layout.k()))).toList();
         idleUnits = Layout.total(room.measure(domain -> domain.sizeUnits)) - placeableUnits(domain -> domain.sizeUnits);
+    }
+
+    /// About how many rounds a volume with so much used and free data needs from one code to the other.
+    public static int rounds(Code from, Code to, long usedBytes, long freeBytes) {
+        double growth = (double) to.width() * from.k() / (to.k() * from.width());
+        double roomBytes = (double) freeBytes;
+        int rounds = 1;
+        for (double leftBytes = (double) usedBytes; leftBytes > roomBytes / 2 / growth && rounds < ROUNDS_MAX; rounds++) {
+            double convertedBytes = roomBytes / 2 / growth;
+            leftBytes -= convertedBytes;
+            roomBytes += convertedBytes * (1 - growth);
+        }
+        return rounds;
     }
 
     /// The part of this room that the new code can fill as it is.

@@ -102,6 +102,10 @@ final class CopiesCommand extends Cairn.Subcommand {
         if ((data != null || reservedDisks != null) && tried.hasOutlook()) {
             print("%s", CopiesText.outlook(tried.getOutlook()));
         }
+        if (tried.getOutlook().getConversionRounds() > 1) {
+            print("The conversion takes about %d rounds. Each borrows half of the free space, and ends with a walk over all files.",
+                    tried.getOutlook().getConversionRounds());
+        }
         if (metadata != null) {
             announce("metadata", tried.getOwnDisks() ? tried.getMetadataCopiesWanted() : tried.getMetadataCopies(),
                     metadata == 0 ? Spread.METADATA_COPIES : metadata);

@@ -22,6 +22,7 @@ import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.map.MapPages;
 import dev.cairn.replication.map.Removal;
+import dev.cairn.replication.planner.Conversion;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.RebuildRoom;
 import dev.cairn.replication.planner.Spread;
@@ -133,6 +134,7 @@ public final class OperatorDesk {
         if (!policy.equals(map.policy())) {
             change.setPolicy(policy);
         }
+        var formerCode = Spread.code(map.policy());
         long givenUpBytes = order.getForce() && order.getRemoveCount() > 0 ? bytesOnlyOnDead(devices) : 0;
         if (!order.getDryRun() && Spread.code(policy).hasParity() && state.format() < Formats.V5) {
             draft.emit(ServerEvent.newBuilder().setFormatRaised(ServerEvent.FormatRaised.newBuilder().setFormat(Formats.V5)));
@@ -144,7 +146,7 @@ public final class OperatorDesk {
             copies.giveUpUnreadable(draft, order.getRemoveList());
         }
         return CopiesReport.newBuilder().setShortfallBytes(shortfallBytes).setDataCopiesAfter(spread.layout(Role.DATA).fatalDisks())
-                .setGivenUpBytes(givenUpBytes).setOutlook(outlook(policy, spread, limitBytes)).build();
+                .setGivenUpBytes(givenUpBytes).setOutlook(outlook(formerCode, policy, spread, limitBytes)).build();
     }
 
     private void requireRoomForReserve(OptionalLong limitBytes, Spread spread, boolean force) throws Refusal {
@@ -164,12 +166,15 @@ public final class OperatorDesk {
         }
     }
 
-    private CopiesReport.Outlook.Builder outlook(CopyPolicy policy, Spread spread, OptionalLong limitBytes) {
+    private CopiesReport.Outlook.Builder outlook(Code before, CopyPolicy policy, Spread spread, OptionalLong limitBytes) {
         var data = spread.layout(Role.DATA);
         var metadata = spread.layout(Role.METADATA);
         int lacking = data.wanted().copies() - data.now().copies();
         int disks = Math.min(data.fatalDisks() - lacking, metadata.fatalDisks());
-        return CopiesReport.Outlook.newBuilder().setPolicy(policy)
+        var space = state.report().getData();
+        int rounds = before.k() == data.code().k() ? 0 : Conversion.rounds(before, data.code(), space.getUsed() * Role.DATA.blockBytes(),
+                (space.getTotal() - space.getUsed()) * Role.DATA.blockBytes());
+        return CopiesReport.Outlook.newBuilder().setPolicy(policy).setConversionRounds(rounds)
                 .setDataBytes(Math.min(limitBytes.orElse(Long.MAX_VALUE), Placement.dataCapacityBytes(state.pools(), spread)))
                 .setDataBytesBefore(state.pools().policy().dataBlocks() * Role.DATA.blockBytes()).setFewestDisks(disks)
                 .setFewestMachines(Math.min(Math.ceilDiv(disks, data.now().perMachine()), metadata.fatalMachines()));
@@ -210,7 +215,8 @@ public final class OperatorDesk {
     /// A pair can get a second copy of its metadata, and nothing else.
     private void changePair(DecisionDraft draft, ManageCopies order) throws Refusal {
         var policy = checked(order.getPolicy());
-        if (policy.hasScrubEveryDays() && policy.toBuilder().clearScrubEveryDays().build().equals(CopyPolicy.getDefaultInstance())) {
+        if (policy.hasScrubEveryDays()
+                && policy.toBuilder().clearScrubEveryDays().clearReserveDeclined().build().equals(CopyPolicy.getDefaultInstance())) {
             if (state.format() < Formats.V4) {
                 throw new Refusal("a volume of an older format has no schedule of scrubs; run 'cairn upgrade DIR' first");
             }

@@ -347,6 +347,20 @@ class CompactionTest {
     }
 
     @Test
+    void the_plan_of_a_conversion_says_how_many_rounds_it_takes() {
+        make("2", 1, 7);
+        volume.fill(0.85);
+        volume.verifies = false;
+        int planned = order(Code.parse("4+2").applyTo(CopyPolicy.newBuilder())).getCopiesReport().getOutlook().getConversionRounds();
+        int rounds = 0;
+        for (volume.settle(); volume.report().hasUnconvertedBytes() && rounds < 50; volume.settle()) {
+            List.copyOf(volume.map.devices()).forEach(volume::verified);
+            rounds++;
+        }
+        assertThat(rounds).isBetween(planned - 1, 2 * planned);
+    }
+
+    @Test
     void a_reserve_that_cannot_be_kept_is_refused() {
         make("2", 1, 3);
         volume.fill(0.9);
