@@ -3,6 +3,7 @@ package dev.cairn.it.copies;
 import static dev.cairn.it.copies.Scheduler.SECOND;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.data.Allocation;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.names.Orphans;
@@ -18,6 +19,7 @@ import dev.cairn.proto.RebuildForecast.Verdict;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.replication.map.Code;
+import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Spread;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
@@ -36,7 +38,7 @@ import java.util.stream.IntStream;
 
 /// A whole cluster that was filled to ENOSPC and has lost files at random. Then programs work, a machine fails during the compaction,
 /// and a disk dies. Disks and files are so small that the gaps are too short to give up their places, as on a large volume.
-/// The seed chooses between no snapshot, one that stays, and rolling ones.
+/// The seed chooses between no snapshot, one that stays while the metadata has to grow, and rolling ones.
 final class AgedHistory extends ClusterHistory {
     private static final int DISK_BYTES = 40 << 20;
     private static final int DISKS = 9;
@@ -48,23 +50,27 @@ final class AgedHistory extends ClusterHistory {
     private final boolean reserves;
     private final boolean keepsSnapshot;
     private final boolean rollsSnapshots;
+    private final boolean fillsMetadata;
 
     AgedHistory(long seed, Omission omission, Consumer<String> log) {
         super(seed, omission, log);
         code = Code.parse(seed % 2 == 0 ? "2" : "4+2");
         reserves = seed % 5 == 4;
         rollsSnapshots = seed % 5 == 1 || seed % 5 == 3;
+        fillsMetadata = seed % 5 == 0;
         keepsSnapshot = seed % 5 != 2;
     }
 
     @Override
     void installDisks(List<Machine> members) {
-        IntStream.range(0, DISKS).forEach(i -> install(new OwnedDisk(this, members.get(i % members.size()), DISK_BYTES)));
+        int diskBytes = fillsMetadata ? DISK_BYTES * 8 / 5 : DISK_BYTES;
+        IntStream.range(0, DISKS).forEach(i -> install(new OwnedDisk(this, members.get(i % members.size()), diskBytes)));
     }
 
     @Override
     VolumeGeometry firstSizes() {
-        return VolumeGeometry.newBuilder().setMetadataBlocks(512).setDataBlocks(256).build();
+        // The reserve of three mounts would leave less than a third of the smaller size.
+        return VolumeGeometry.newBuilder().setMetadataBlocks(fillsMetadata ? 896 : 512).setDataBlocks(256).build();
     }
 
     private Optional<CopiesReport> report() {
@@ -159,8 +165,14 @@ final class AgedHistory extends ClusterHistory {
         files.mount.spawn(() -> {
             try {
                 var ageing = new Ageing(files, random, 32_768L * code.k(), List.of());
-                ageing.age(1);
-                ageing.delete(random.nextDouble(0.35, 0.65));
+                if (fillsMetadata) {
+                    ageing.fill();
+                    agedPaths.stream().map(path -> Long.parseLong(path.substring("aged/".length()))).filter(nr -> nr % 2 == 1).toList()
+                            .forEach(files::delete);
+                } else {
+                    ageing.age(1);
+                    ageing.delete(random.nextDouble(0.35, 0.65));
+                }
             } catch (IOException e) {
                 throw new Violation(Kind.LOST_WRITE, e.getMessage());
             }
@@ -168,6 +180,9 @@ final class AgedHistory extends ClusterHistory {
             attributes = new StoredFiles(this, original.replay(original.log)).attributes(agedPaths);
             if (keepsSnapshot) {
                 files.toggleSnapshot();
+            }
+            if (fillsMetadata) {
+                files.fillMetadata();
             }
             done.set(true);
         });
@@ -199,6 +214,29 @@ final class AgedHistory extends ClusterHistory {
             if (error != null) {
                 throw error.failure();
             }
+        }
+
+        /// Uses more than a third of the metadata, and waits until the planner makes room for more.
+        void fillMetadata() {
+            var state = original.term.state;
+            long blocksBefore = state.pools().policy().metadataBlocks();
+            for (long nr = 0; nr < blocksBefore * 3 / 8; nr++) {
+                var name = name(nr);
+                var value = new byte[60_000];
+                random.nextBytes(value);
+                run(Hold.ALLOCATE, tx -> {
+                    long note = Namespace.create(tx, program.directory(tx, "notes/"), name, 0100644, Creator.ROOT, program.now()).ino;
+                    Xattrs.set(tx, note, "user.note".getBytes(StandardCharsets.UTF_8), value, 0, false, program.now());
+                });
+            }
+            program.fsync();
+            await("the metadata does not grow", () -> {
+                boolean packs = state.chunks().chunksWithLeavingCopies().stream().anyMatch(chunk -> chunk.leaving().size() == code.width());
+                if (packs) {
+                    count("packed chunks");
+                }
+                return packs || !Placement.isMetadataTight(state.pools());
+            });
         }
 
         private static byte[] name(long nr) {

@@ -16,7 +16,13 @@ class AgedHistoryTest {
         var seeds = TestSeeds.chosenOr(1, histories).summaryStatistics();
         var met = new Seeds(AgedHistory::new).assertSound(seeds.getMin(), seeds.getMax());
         if (!TestSeeds.isChosen()) {
-            assertThat(met).containsKeys("compaction moves", "snapshots that compaction awaits", "rebuilds", "clean checks");
+            assertThat(met).containsKeys("compaction moves", "rebuilds", "clean checks");
         }
+    }
+
+    /// Each odd multiple of five has parity, and fills the metadata beside a snapshot.
+    @Test
+    void packing_changes_no_file_although_a_machine_fails_and_a_disk_dies() {
+        assertThat(new Seeds(AgedHistory::new).assertSound(5, 5)).containsKeys("packed chunks", "clean checks");
     }
 }

@@ -214,7 +214,7 @@ class CompactionTest {
         assertThat(volume.report().getAwaitedSnapshot()).isEqualTo("s3");
         assertThat(volume.report().getForecast().getReservable()).isTrue();
         for (int hour = 0; hour < 6; hour++) {
-            assertThat(pools.dataFree().blocks()).isGreaterThanOrEqualTo(freeBlocks / 2 - 100 * hour);
+            assertThat(pools.dataFree().blocks()).isGreaterThanOrEqualTo(freeBlocks / 2 - 100L * hour);
             write(100);
             volume.deleteSnapshot(volume.snapshot(scheduled) - 2);
             settle();
