@@ -228,7 +228,8 @@ public final class ProductionSite extends OwnedNodes {
         stopAgent();
         advance(Duration.ofDays(1));
         var due = now();
-        startAgent();
+        // After the step the agent seems a day behind, and would put the point off until its second look.
+        startAgent("tier", "run", "--point", TIER, mount());
         awaitTier("the day's restore point", tier -> hasPointSince(tier, due));
     }
 
@@ -243,8 +244,12 @@ public final class ProductionSite extends OwnedNodes {
     // ---- faults
 
     public void startAgent() throws IOException {
+        startAgent("tier", "run", TIER, mount());
+    }
+
+    private void startAgent(Object... words) throws IOException {
         stopAgent();
-        var builder = new ProcessBuilder(commandLine("tier", "run", TIER, mount())).redirectErrorStream(true)
+        var builder = new ProcessBuilder(commandLine(words)).redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(agentLog.toFile()));
         builder.environment().putAll(environment());
         agent = builder.start();
@@ -294,7 +299,11 @@ public final class ProductionSite extends OwnedNodes {
     }
 
     public void awaitHealthy() {
-        await("health", () -> assertThat(report().getConditionsList()).isEmpty());
+        await("health", () -> {
+            // A node that nobody asks looks at the tier only once a minute.
+            machines.forEach(Machine::status);
+            assertThat(report().getConditionsList()).isEmpty();
+        });
     }
 
     /// Repeats an assertion for up to three minutes. An error of the light program or the agent's end fails at once.

@@ -64,9 +64,7 @@ final class Run implements AutoCloseable {
         CopySteps.makeWhole(this);
         for (var directory : Model.DIRECTORIES) Files.createDirectories(tree(0).resolve(directory));
         Files.createDirectory(side(0));
-        // A site has an agent of its own, and deletes its tier's files in the end.
-        if (nodes instanceof ProductionSite) return;
-        startAgent();
+        if (!(nodes instanceof ProductionSite)) startAgent();
         commit();
         usedBlocksWhenEmpty = dataSpace(0).getUsed();
     }

@@ -2,6 +2,7 @@ package dev.cairn.it.stress;
 
 import dev.cairn.quorum.state.SnapshotPeriod;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.time.Duration;
 
 /// Lets time pass on a [ProductionSite], and disks die.
@@ -25,7 +26,13 @@ final class SiteSteps {
         site.nextDay();
         var drill = site.folder("drill-" + run.newName());
         site.run("tier", "extract", "--point", "--key", site.key, "--to", drill, site.store, "tree").orFail();
-        ReadSteps.compareTree(run, drill.resolve("tree"), run.model);
+        var tree = drill.resolve("tree");
+        for (var directory : Model.DIRECTORIES) {
+            ReadSteps.compareNames(tree, run.model, directory);
+        }
+        for (var file : run.model.files.entrySet()) {
+            Answers.same(file.getKey() + " of the restore point", Files.readAllBytes(tree.resolve(file.getKey())), file.getValue().bytes);
+        }
     }
 
     /// A disk dies, and is rebuilt on the others without the operator. A new one then takes its place.
