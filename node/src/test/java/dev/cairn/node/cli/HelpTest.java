@@ -21,7 +21,8 @@ class HelpTest {
         assertThat(help(cairn).stream().filter(line -> line.matches("  [a-z].*"))
                 .flatMap(line -> Stream.of(line.strip().split("  ", 2)[0].split(", ?"))))
                 .containsExactlyInAnyOrderElementsOf(cairn.getSubcommands().keySet());
-        assertThat(help(cairn)).anyMatch(line -> line.contains("parity")).anyMatch(line -> line.startsWith("  stat, statfs, "));
+        assertThat(help(cairn)).anyMatch(line -> line.contains("parity")).anyMatch(line -> line.startsWith("  mirror "))
+                .anyMatch(line -> line.startsWith("  stat, statfs, "));
     }
 
     @Test
