@@ -3,7 +3,7 @@
 
 Both copy a snapshot, and end with durable files. They take turns, and the times are medians of whole commands. Run it as root.
 """
-import argparse, contextlib, json, os, pathlib, shutil, socket, statistics, subprocess, tempfile, time
+import argparse, contextlib, json, os, pathlib, shutil, signal, socket, statistics, subprocess, tempfile, time
 from collections.abc import Callable
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -122,6 +122,7 @@ def main() -> None:
     parser.add_argument('--image-mib', type=int, default=4096)
     parser.add_argument('--files', type=int, default=1_000_000)
     options = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     with contextlib.ExitStack() as stack:
         sites = Sites(stack, options.rounds)
         for name in options.cases:

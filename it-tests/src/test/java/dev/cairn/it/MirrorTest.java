@@ -255,6 +255,14 @@ class MirrorTest {
     }
 
     @Test
+    void a_pull_by_hand_has_the_settings_of_the_earlier_ones() throws IOException {
+        tryPull("--keep-last", "1", "--keep-daily", "0", "--warn-after", "2 hours").orFail();
+        tryPull().orFail();
+        assertThat(TwoSites.snapshots(sites.target, "")).hasSize(1);
+        assertThat(sites.cairn("mirror", "status", "--json", sites.source).out()).contains("\"age_limit_seconds\": 7200");
+    }
+
+    @Test
     void paths_may_be_longer_than_the_kernel_takes() {
         sites.shell("cd source; for n in $(seq 20); do name=$(printf %0250d $n); mkdir $name; cd $name; done; echo 1 >a; ln a b");
         tryPull().orFail();

@@ -61,14 +61,14 @@ public final class MirrorRules {
     /// Snapshots expire by their count, so neither a long outage nor a jump of the clock empties the list.
     ///
     /// @param all the target's snapshots, oldest first
-    static List<String> expired(MirrorRecord record, List<SnapshotInfo> all, int keepLast, int keepDaily) {
+    static List<String> expired(MirrorRecord record, List<SnapshotInfo> all) {
         var expired = new ArrayList<String>();
         var days = new HashSet<Long>();
         int count = 0;
         for (var snapshot : all.reversed()) {
             if (isTargetSnapshot(record.getName(), snapshot.getName())) {
-                boolean isDaily = days.add(snapshot.getCreatedSeconds() / DAY_SECONDS) && days.size() <= keepDaily;
-                if (++count > keepLast && !isDaily && snapshot.getNr() != record.getHeld().getLocalNr()) {
+                boolean isDaily = days.add(snapshot.getCreatedSeconds() / DAY_SECONDS) && days.size() <= record.getKeepDaily();
+                if (++count > record.getKeepLast() && !isDaily && snapshot.getNr() != record.getHeld().getLocalNr()) {
                     expired.add(snapshot.getName());
                 }
             }

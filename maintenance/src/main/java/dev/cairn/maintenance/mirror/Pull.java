@@ -15,6 +15,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Objects;
 import java.util.concurrent.ThreadLocalRandom;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -22,10 +23,13 @@ import org.jspecify.annotations.Nullable;
 /// Brings a mirror to a new snapshot of its source.
 @NullMarked
 public final class Pull {
+    private static final MirrorRecord DEFAULTS =
+            MirrorRecord.newBuilder().setWarnAfterSec(Duration.ofDays(1).toSeconds()).setKeepLast(24).setKeepDaily(30).build();
     private static final String RESYNC = "--resync keeps the present files in a snapshot, and makes the directory equal to the source";
 
-    /// @param name null keeps the mirror's name, or makes one up
-    public record Options(SourceAddress source, @Nullable String name, boolean resync, Duration warnAfter, int keepLast, int keepDaily) {}
+    /// What is null stays as the mirror has recorded it. So a pull by hand expires nothing that the timer's pulls keep.
+    public record Options(SourceAddress source, @Nullable String name, boolean resync, @Nullable Duration warnAfter,
+            @Nullable Integer keepLast, @Nullable Integer keepDaily) {}
 
     private final MirrorTarget target;
     private final MirrorVolume volume;
@@ -110,8 +114,16 @@ public final class Pull {
         result.setComparedAll(offer.getListsAll()).setReceivedBytes(in.bytes()).setSentBytes(out.bytes());
     }
 
+    private MirrorRecord.Builder withOptions() {
+        var known = target.record().getKeepLast() == 0 ? DEFAULTS : target.record();
+        return target.record().toBuilder()
+                .setWarnAfterSec(options.warnAfter == null ? known.getWarnAfterSec() : options.warnAfter.toSeconds())
+                .setKeepLast(Objects.requireNonNullElse(options.keepLast, known.getKeepLast()))
+                .setKeepDaily(Objects.requireNonNullElse(options.keepDaily, known.getKeepDaily()));
+    }
+
     private void register() throws IOException {
-        var record = target.record().toBuilder().setWarnAfterSec(options.warnAfter.toSeconds());
+        var record = withOptions();
         if (record.getName().isEmpty()) {
             // The suffix tells two mirrors on one machine apart.
             var host = ProcFiles.hostName().replaceAll("\\..*|^[^A-Za-z0-9]+|[^A-Za-z0-9-]", "");
@@ -186,7 +198,7 @@ public final class Pull {
     }
 
     private void expire() throws IOException {
-        for (var name : MirrorRules.expired(target.record(), volume.snapshots(), options.keepLast, options.keepDaily)) {
+        for (var name : MirrorRules.expired(withOptions().build(), volume.snapshots())) {
             volume.deleteSnapshot(name);
         }
     }

@@ -17,8 +17,9 @@ class MirrorRulesTest {
         for (int nr = 1; nr <= 9; nr++) {
             all.add(SnapshotInfo.newBuilder().setName("pulled-far-" + nr).setNr(nr).setCreatedSeconds((nr - 1) * 8L * 3600).build());
         }
-        var record = MirrorRecord.newBuilder().setName("far").setHeld(MirrorMoment.newBuilder().setLocalNr(2)).build();
-        assertThat(MirrorRules.expired(record, all, 2, 2))
+        var record = MirrorRecord.newBuilder().setName("far").setHeld(MirrorMoment.newBuilder().setLocalNr(2))
+                .setKeepLast(2).setKeepDaily(2).build();
+        assertThat(MirrorRules.expired(record, all))
                 .containsExactly("pulled-far-7", "pulled-far-5", "pulled-far-4", "pulled-far-3", "pulled-far-1");
     }
 }

@@ -23,11 +23,12 @@ import picocli.CommandLine.Parameters;
 @Command(name = "pull",
         description = {"Makes a directory equal to a new snapshot of another volume, over ssh.", "",
                 "Only changes travel. The directory changes when all of them have arrived, and a snapshot then holds the new moment.",
-                "After any interruption the next pull goes on. Only root enters the directory until it is promoted."})
+                "After any interruption the next pull goes on. Only root enters the directory until it is promoted.",
+                "The mirror remembers --name, --warn-after, --keep-last and --keep-daily."})
 @NullMarked
 final class MirrorPullCommand extends VolumeCommand.Printing {
     /// A volume has 256 snapshots at most.
-    private static final int KEPT_MAX = 200;
+    private static final int KEPT_MAX = 100;
 
     @Parameters(index = "0", paramLabel = "HOST:PATH", description = "The source: [USER@]HOST, and a mount or a directory in it.")
     String source = "";
@@ -43,13 +44,13 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
     @Nullable String rate;
 
     @Option(names = "--warn-after", paramLabel = "TIME", description = "The age at which both sides raise mirror-behind. Default: 1 day.")
-    String warnAfter = "1 day";
+    @Nullable String warnAfter;
 
     @Option(names = "--keep-last", paramLabel = "N", description = "Keep the snapshots of so many pulls. Default: 24.")
-    int keepLast = 24;
+    @Nullable Integer keepLast;
 
     @Option(names = "--keep-daily", paramLabel = "N", description = "Also keep the last snapshot of so many days. Default: 30.")
-    int keepDaily = 30;
+    @Nullable Integer keepDaily;
 
     @Option(names = "--resync", description = "Accept another source or history, or a directory with other files. "
             + "It compares everything, and keeps the former files in a snapshot.")
@@ -85,12 +86,12 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
         if (name != null && !MirrorRules.isName(name)) {
             throw usage("--name wants up to 32 letters, digits, - and _, beginning with a letter or a digit");
         }
-        var limit = parsed(() -> Ages.parse(warnAfter), why -> "--warn-after: " + why);
-        if (!MirrorRules.isAgeLimit(limit)) {
+        var limit = warnAfter == null ? null : parsed(() -> Ages.parse(warnAfter), why -> "--warn-after: " + why);
+        if (limit != null && !MirrorRules.isAgeLimit(limit)) {
             throw usage("--warn-after wants a time from 1 second to " + MirrorRules.AGE_LIMIT_MAX.toDays() + " days");
         }
-        if (keepLast < 1 || keepDaily < 0 || keepLast > KEPT_MAX - keepDaily) {
-            throw usage("--keep-last wants 1 or more, --keep-daily 0 or more, and both together " + KEPT_MAX + " at most");
+        if ((keepLast != null && (keepLast < 1 || keepLast > KEPT_MAX)) || (keepDaily != null && (keepDaily < 0 || keepDaily > KEPT_MAX))) {
+            throw usage("--keep-last wants 1 or more, --keep-daily 0 or more, and each " + KEPT_MAX + " at most");
         }
         return new Pull.Options(parsed(() -> SourceAddress.parse(source)), name, resync, limit, keepLast, keepDaily);
     }
