@@ -62,6 +62,9 @@ class Column:
     home: str
     row_prefix: str
     rates: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
+    cpu_micros: dict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
+    looks: Counter = field(default_factory=Counter)
+    stale_looks: Counter = field(default_factory=Counter)
     counts: dict[str, dict[str, float]] = field(default_factory=dict)
 
     def nodes(self) -> list[Path]:
@@ -128,7 +131,10 @@ class Round:
             subprocess.run([Path(__file__).with_name("drop-caches.py"), column.directory, column.home], check=True)
         nodes_before = column.cost_of_counting + column.node_counts() if counted else Counter()
         disk_before = disk_counts(self.options.work)
+        cpu_before = sum(column.node_cpu_seconds())
         operations, seconds = self.run(row)
+        if timed and column.nodes():
+            column.cpu_micros[row].append(1e6 * (sum(column.node_cpu_seconds()) - cpu_before) / operations)
         counts = disk_counts(self.options.work)
         counts.subtract(disk_before)
         if cold and counts["bytes from the disk"] < operations * COLD_BYTES[row] / 2:
@@ -143,10 +149,14 @@ class Round:
     def look_elsewhere(self, *, timed: bool) -> None:
         views = subprocess.run([self.options.work / "views", "-n", str(self.options.turns), self.column.directory, self.column.other_mount],
                                stdout=subprocess.PIPE, text=True)
-        if views.returncode:
-            print(f"{self.column.name} has shown something stale, or views has failed:\n{views.stdout}")
-        for kind, _, _, median_micros, *_ in map(str.split, views.stdout.splitlines()[1:] if timed else []):
-            self.column.rates[f"turn:{kind}"].append(1e6 / max(1, int(median_micros)))
+        if views.returncode not in (0, 1):
+            print(f"views has failed on {self.column.name}:\n{views.stdout}")
+        for kind, looks, stale, median_micros, *_ in map(str.split, views.stdout.splitlines()[1:]):
+            row = f"turn:{kind}"
+            self.column.looks[row] += int(looks)
+            self.column.stale_looks[row] += int(stale)
+            if timed:
+                self.column.rates[row].append(1e6 / max(1, int(median_micros)))
 
 
 @contextmanager
@@ -210,6 +220,8 @@ def ratio(first: list[float], other: list[float]) -> str:
 
 
 def print_table(title: str, heads: list[str], rows: dict[str, list[str]]) -> None:
+    if not rows:
+        return
     print(f"\n{title}")
     for row, cells in {"": heads, **rows}.items():
         print(row.ljust(18) + "".join(cell.rjust(max(13, len(head) + 2)) for head, cell in zip(heads, cells)))
@@ -221,6 +233,11 @@ def print_tables(columns: list[Column]) -> None:
     for name in sorted({name for column in columns for counts in column.counts.values() for name in counts}):
         print_table(f"{name} for each operation", names,
                     {row: [figure(one.counts[row][name]) if name in one.counts.get(row, {}) else "" for one in columns] for row in counted})
+    print_table("microseconds of the nodes' CPU time for each operation or MiB (median)", names,
+                {row: [figure(statistics.median(one.cpu_micros[row])) if one.cpu_micros[row] else "" for one in columns] for row in counted})
+    print_table("stale looks, with those of the warm-up", names,
+                {row: [f"{one.stale_looks[row]} of {one.looks[row]}" if one.looks[row] else "" for one in columns]
+                 for row in dict.fromkeys(row for column in columns for row in column.looks)})
     print_table(f"operations or MiB a second (median); the speed of {names[0]} over each other one (geometric mean, standard error)",
                 names + [f"/ {name}" for name in names[1:]],
                 {row: [figure(statistics.median(one.rates[row])) if one.rates[row] else "" for one in columns]
