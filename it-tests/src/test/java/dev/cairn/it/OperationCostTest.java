@@ -8,6 +8,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.sun.management.ThreadMXBean;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.fuse.wire.CachePolicy;
+import dev.cairn.tier.MountedVolume;
+import dev.cairn.tier.PointFile;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.agent.Jobs;
+import dev.cairn.tier.agent.Schedule;
+import dev.cairn.tier.agent.Schedule.Job;
+import dev.cairn.tier.store.Stores;
+import dev.cairn.tier.verify.Verifier;
 import io.micrometer.core.instrument.Timer;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
@@ -15,7 +24,9 @@ import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.SecureRandom;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -68,9 +79,7 @@ class OperationCostTest extends OnTwoMounts {
     @Test
     void a_walk_costs_no_more_in_a_snapshot_or_when_it_is_repeated() throws IOException {
         countsGetattr = true;
-        for (int nr = 0; nr < WALKED_FILES; nr++) {
-            write(Files.createDirectories(a.resolve("tree/" + nr / 200)).resolve("f" + nr), 100, false);
-        }
+        makeTree();
         cairn(a, "snapshot", "create", "one").orFail();
         for (var command : List.of("ls -lR $0", "tar -C $0 -c . | cat", "find $0 -size +1")) {
             double[] live = walk(command, "tree", Duration.ZERO, Double.MAX_VALUE);
@@ -82,7 +91,34 @@ class OperationCostTest extends OnTwoMounts {
         assertThat(walk("find $0 -size +1", "tree", CachePolicy.SHARED_NAME_TIMEOUT.plusMillis(100), 0.1)[0]).isLessThanOrEqualTo(0.1);
     }
 
-    /// Returns the counts for each file. A walk with too many FUSE requests gets two more attempts.
+    @Test
+    void a_restore_point_does_not_ask_the_server_for_each_file() throws IOException {
+        makeTree();
+        cairn(b, "tier", "add", "cold", directory.resolve("store").toString()).orFail();
+        var tier = TierDirectory.of(b, "cold");
+        var policy = tier.policy();
+        try (var volume = MountedVolume.of(b); var store = Stores.open(policy.bucket())) {
+            var context = TierContext.of(volume, tier.tier(), store, () -> Instant.now().plus(Duration.ofDays(1)), new SecureRandom());
+            var agent = new Jobs(context, () -> policy, false, Verifier::sleep);
+            agent.perform(new Schedule.Run(Job.COPY, 0), _ -> {});
+            long before = requestsWithoutHeartbeats();
+            agent.perform(new Schedule.Run(Job.POINT, 0), _ -> {});
+            assertThat((double) (requestsWithoutHeartbeats() - before) / WALKED_FILES).isLessThanOrEqualTo(0.3);
+            assertThat(new PointFile(context.state()).read().getCompleteSec()).as("the time of the complete point").isPositive();
+        }
+    }
+
+    private long requestsWithoutHeartbeats() {
+        return mounts.volume.serverRequests.sum() - mounts.volume.heartbeats.sum();
+    }
+
+    private void makeTree() throws IOException {
+        for (int nr = 0; nr < WALKED_FILES; nr++) {
+            write(Files.createDirectories(a.resolve("tree/" + nr / 200)).resolve("f" + nr), 100, false);
+        }
+    }
+
+    /// Returns the counts for each file. A walk with too many requests gets two more attempts.
     private double[] walk(String command, String tree, Duration pause, double requestsMax) {
         for (int attempt = 1; ; attempt++) {
             long[] before = counts();
@@ -90,7 +126,7 @@ class OperationCostTest extends OnTwoMounts {
                     b.resolve(tree).toString(), Double.toString(pause.toMillis() / 1000.0)).orFail();
             long[] after = counts();
             double[] each = IntStream.range(0, after.length).mapToDouble(i -> (double) (after[i] - before[i]) / WALKED_FILES).toArray();
-            if (each[0] <= requestsMax || attempt == 3) {
+            if ((each[0] <= requestsMax && each[1] <= 0.3) || attempt == 3) {
                 return each;
             }
         }

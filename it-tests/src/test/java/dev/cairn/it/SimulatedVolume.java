@@ -73,6 +73,8 @@ final class SimulatedVolume implements AutoCloseable {
     final SimulatedDevice data;
     final List<Journalled> journal = new CopyOnWriteArrayList<>();
     final LongAdder serverRequests = new LongAdder();
+    /// Those of them that a mount sends periodically.
+    final LongAdder heartbeats = new LongAdder();
     private final ActorTestKit kit = ActorTestKit.create();
     /// Otherwise the server's date stays at the start of 1970.
     volatile boolean hasRealDate;
@@ -180,6 +182,7 @@ final class SimulatedVolume implements AutoCloseable {
                 // As over the network: only bytes arrive.
                 var request = ServerRequest.parseFrom(message.request().toByteArray());
                 serverRequests.increment();
+                if (request.hasRenewLease() || request.hasGetSpaceReport()) heartbeats.increment();
                 mounts.put(request.getRid(), message.replyTo());
                 carryOut(core, core.decide(request, System.nanoTime()), mounts);
                 return Behaviors.same();

@@ -105,10 +105,12 @@ final class AdminScans {
         var snapshots = call.request.calls.client.snapshots;
         for (var snapshot : snapshots.all()) {
             try {
-                Indexes.search(snapshots.open(snapshot.getNr()), call.asked.getSearchSnapshots().toByteArray(), 0, _ -> {
-                    reply.getSnapshotsBuilder().addSnapshots(snapshot);
+                var found = new boolean[1];
+                snapshots.read(snapshot.getNr(), (view, _) -> Indexes.search(view, call.asked.getSearchSnapshots().toByteArray(), 0, _ -> {
+                    found[0] = true;
                     return false;
-                });
+                }));
+                if (found[0]) reply.getSnapshotsBuilder().addSnapshots(snapshot);
             } catch (Errno.Failure e) {
                 // ESTALE: the snapshot has just been deleted.
                 if (e.errno() != Errno.ESTALE) throw e;
