@@ -20,6 +20,8 @@ final class IoScheduler {
     static final long TRACK_BYTES = 1 << 20;
     /// The page cache of one disk gets no more.
     private static final long WINDOW_BYTES_MAX = 1 << 30;
+    /// About half the window of a hard disk. A faster device would idle while its half fills, and a stream's fsync would find all of that.
+    private static final long WRITE_BACK_AFTER_BYTES_MAX = 8 << 20;
     /// A hard disk could have moved so much in the half turn that it waits for another place.
     private static final long SEEK_BYTES = TRACK_BYTES / 2;
     /// A flush takes up to two turns of a hard disk, a sixth of the target delay. A slower one lengthens the delay in proportion.
@@ -157,7 +159,7 @@ final class IoScheduler {
     }
 
     private boolean isWriteBackDue() {
-        return dirty.costBytes > halfWindowBytes();
+        return dirty.costBytes > Math.min(halfWindowBytes(), WRITE_BACK_AFTER_BYTES_MAX);
     }
 
     boolean wantsWriteBack() {
