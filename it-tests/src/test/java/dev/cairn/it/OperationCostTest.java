@@ -104,7 +104,9 @@ class OperationCostTest extends OnTwoMounts {
             long before = requestsWithoutHeartbeats();
             agent.perform(new Schedule.Run(Job.POINT, 0), _ -> {});
             assertThat((double) (requestsWithoutHeartbeats() - before) / WALKED_FILES).isLessThanOrEqualTo(0.3);
-            assertThat(new PointFile(context.state()).read().getCompleteSec()).as("the time of the complete point").isPositive();
+            var point = new PointFile(context.state()).read();
+            assertThat(point.getTrouble()).isEmpty();
+            assertThat(point.getChain().getFirstPointWeight()).as("the lines of the point").isGreaterThan(WALKED_FILES);
         }
     }
 
