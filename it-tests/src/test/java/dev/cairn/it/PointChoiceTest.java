@@ -112,7 +112,7 @@ class PointChoiceTest {
             sh("cp -a --no-preserve=xattr ../latest ../unmarked");
             assertThat(fails("extract --point --to ../unmarked ../store")).contains("db/log is not of this restore point");
 
-            sh("rm -r ../latest/*");
+            sh("find ../latest -mindepth 1 -delete");
             tier("extract --point --to ../latest ../store").orFail();
             sh("mv ../latest/db/table ../latest/db/.cairn-partial-$(stat -c %i db/table)");
             assertThat(tier("extract --point --to ../latest ../store").orFail().out()).contains("extracted  1 files", "5 were there");
