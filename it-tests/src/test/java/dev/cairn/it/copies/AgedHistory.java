@@ -32,7 +32,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
@@ -105,31 +104,17 @@ final class AgedHistory extends ClusterHistory {
         ((Machine) dead.node).unplug(dead);
         time.sleep(20 * SECOND);
         if (reserves || verdict == Verdict.FITS || verdict == Verdict.AFTER_COMPACTION) {
-            awaitRebuild(verdict);
+            awaitRepair("the rebuild does not end after the forecast " + verdict, this::isProtected);
             count("rebuilds");
         }
         new StoredFiles(this, original.replay(original.log), List.of(dead)).requireReadable(Kind.SILENT_LOSS, _ -> false);
         ((Machine) dead.node).plugIn(dead);
-        // The disk's former copies go after a verification of the whole volume, which yields to the programs too.
-        within(900 * SECOND, () -> isRepaired(original));
+        awaitRepair("the disk that has returned does not catch up", () -> isRepaired(original));
         checkTheEnd(original);
         var files = new StoredFiles(this, original.replay(original.log));
         files.requireSnapshots();
         if (!files.attributes(agedPaths).equals(attributes)) {
             throw new Violation(Kind.STALE_READ, "compaction has changed the attributes of files");
-        }
-    }
-
-    /// On slow disks, a rebuild that yields to programs and seeks at each gap takes minutes. It gets them while it has room and advances.
-    private void awaitRebuild(Verdict verdict) {
-        var leftBytes = new AtomicLong(Long.MAX_VALUE);
-        while (leftBytes.get() > 0) {
-            await("the rebuild does not fit after the forecast " + verdict, () -> {
-                var advanced = report().filter(now -> now.getUnderprotectedBytes() == 0
-                        || (!now.getLacksRoom() && now.getUnderprotectedBytes() < leftBytes.get()));
-                advanced.ifPresent(now -> leftBytes.set(now.getUnderprotectedBytes()));
-                return advanced.isPresent();
-            });
         }
     }
 
@@ -171,7 +156,8 @@ final class AgedHistory extends ClusterHistory {
                             .forEach(files::delete);
                 } else {
                     ageing.age(1);
-                    ageing.delete(random.nextDouble(0.35, 0.65));
+                    // With 4+2, a machine that has two disks left holds only about half of the volume.
+                    ageing.delete(random.nextDouble(0.35, 0.65) + (rollsSnapshots && code.hasParity() ? 0.2 : 0));
                 }
             } catch (IOException e) {
                 throw new Violation(Kind.LOST_WRITE, e.getMessage());

@@ -16,7 +16,7 @@ class AgedHistoryTest {
         var seeds = TestSeeds.chosenOr(1, histories).summaryStatistics();
         var met = new Seeds(AgedHistory::new).assertSound(seeds.getMin(), seeds.getMax());
         if (!TestSeeds.isChosen()) {
-            assertThat(met).containsKeys("compaction moves", "rebuilds", "clean checks");
+            assertThat(met).containsKeys("compaction moves", "snapshots that compaction awaits", "rebuilds", "clean checks");
         }
     }
 
