@@ -36,7 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("slow")
 class TierPointsTest {
     private static final int DAYS = 3;
-    private static final String BEGIN = """
+    static final String BEGIN = """
             git init -q --template= -b main repo
             for mode in wal delete; do
                 sqlite3 $mode.db "pragma journal_mode = $mode; create table t(n, b); create index i on t(b); create table total(n);
@@ -44,7 +44,7 @@ class TierPointsTest {
             done
             mknod -m 666 null c 1 3; ln -s repo link; echo old >rests; python3 -c 'import os; os.setxattr("rests", "user.colour", b"blue")'
             """;
-    private static final String WORK = """
+    static final String WORK = """
             for mode in wal delete; do
                 python3 -c 'import os, sqlite3, sys
             db = sqlite3.connect(sys.argv[1])
@@ -60,7 +60,7 @@ class TierPointsTest {
             done
             for pid in $pids; do wait $pid; done
             """;
-    private static final String JUDGE = """
+    static final String JUDGE = """
             git -C repo fsck --no-dangling >&2
             for mode in wal delete; do
                 [ "$(sqlite3 $mode.db 'pragma integrity_check')" = ok ]
