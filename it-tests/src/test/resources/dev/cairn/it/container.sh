@@ -53,7 +53,8 @@ refused 'would vanish with the container' up --state "$dir/memory/state" "$archi
 refused 'would vanish with the container' up --device "$dir/memory/disk.img" "$archive"
 refused 'mount below it' up "$dir/mounts"
 CAIRN_HEAP=1g refused 'cannot hold a heap of 1g' up "$archive"
-test -z "$(find data memory -mindepth 1)"
+find data memory -mindepth 1 >made
+test ! -s made
 
 start
 grep -z -e -Xmx500m "/proc/$node/cmdline"
@@ -64,7 +65,7 @@ cp -r "$repository/docs" "$archive/"
 exec 3<"$archive/docs"
 stop
 exec 3<&-
-test -z "$(findmnt -n "$archive")"
+test "$(grep -cF " $archive " /proc/mounts)" = 0
 
 OWN_PIDS=1 start
 diff -r "$repository/docs" "$archive/docs"

@@ -1,7 +1,7 @@
 package dev.cairn.quorum.access;
 
+import dev.cairn.block.Container;
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.linux.Container;
 import dev.cairn.proto.SlotNode;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.FileTree;

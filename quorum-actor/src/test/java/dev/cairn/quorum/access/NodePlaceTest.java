@@ -2,7 +2,7 @@ package dev.cairn.quorum.access;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.linux.Container;
+import dev.cairn.block.Container;
 import dev.cairn.linux.MountTable;
 import dev.cairn.quorum.server.decision.Incarnations;
 import java.io.IOException;

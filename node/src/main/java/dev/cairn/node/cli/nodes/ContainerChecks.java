@@ -1,6 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.linux.Container;
+import dev.cairn.block.Container;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Progress;
 import java.io.IOException;

@@ -1,5 +1,6 @@
-package dev.cairn.linux;
+package dev.cairn.block;
 
+import dev.cairn.linux.MountTable;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

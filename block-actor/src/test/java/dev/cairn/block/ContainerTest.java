@@ -1,7 +1,8 @@
-package dev.cairn.linux;
+package dev.cairn.block;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.linux.MountTable;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
