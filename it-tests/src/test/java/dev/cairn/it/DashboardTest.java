@@ -196,8 +196,8 @@ class DashboardTest {
                     .as("%s says what it is and what to do", rule.getString("name")).isTrue();
             // An alert on a metric that does not exist would never fire: every one that is named is there.
             Pattern.compile("\\b(cairn[_:]\\w+|up)\\b").matcher(rule.getString("query")).results().map(one -> one.group(1))
-                    // Only a volume with a tier has these.
-                    .filter(metric -> !metric.startsWith("cairn_tier_lag"))
+                    // Only a volume with a tier or a mirror has these.
+                    .filter(metric -> !metric.matches("cairn_(tier_lag|mirror_age)(_limit)?_seconds"))
                     .forEach(metric -> assertThat(prometheus.query(metric)).as("%s in %s", metric, rule.getString("name")).isNotEmpty());
         });
     }

@@ -26,6 +26,7 @@ import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.maintenance.scrub.Compaction;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.proto.CompactionRound;
 import dev.cairn.proto.Manifest;
@@ -157,7 +158,7 @@ class DataIntegrityTest {
         volume.data.write(place * BLOCK, buffer.asSlice(0, BLOCK));
         var round = CompactionRound.newBuilder().setId(1).addBlocks(new Extent(place - 1, 3).toMessage()).build();
         try (var scrubber = Scrubber.open(volume.mount, () -> false, state.resolve("scrub.json"), new SimpleMeterRegistry(), "node",
-                _ -> new CompletableFuture<>())) {
+                _ -> new CompletableFuture<>()); var _ = Compaction.start(volume.mount, () -> false, new SimpleMeterRegistry())) {
             Awaitility.await().atMost(Duration.ofSeconds(60)).until(() -> {
                 // This volume's server has no round, and says so again and again.
                 volume.mount.chunks().compaction.assign(round);

@@ -48,6 +48,7 @@ class OldKernelTest {
         var command = new ArrayList<>(List.of(Path.of(System.getProperty("java.home"), "bin", "java").toString(), "-ea", "-Xmx1g",
                 "-Xmn16m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "--enable-native-access=ALL-UNNAMED",
                 "--sun-misc-unsafe-memory-access=allow", "--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED",
+                "-D" + TestVolume.JAR_IS_BUILT + "=true",
                 "-cp", System.getProperty("java.class.path"), property, OldKernelTest.class.getName()));
         command.addAll(List.of(arguments));
         return command;

@@ -44,7 +44,9 @@ class SpaceTest {
     }
 
     private static long fill(TestVolume volume, String kind) {
-        return Long.parseLong(TestVolume.python(Duration.ofMinutes(LONG ? 20 : 3), "fill.py", volume.mount, kind, STEP).orFail().out().trim());
+        // The extents have no short form.
+        var limit = Duration.ofMinutes(LONG || kind.equals("extents") ? 20 : 3);
+        return Long.parseLong(TestVolume.python(limit, "fill.py", volume.mount, kind, STEP).orFail().out().trim());
     }
 
     /// Also the names, which a volume remembers for a while.

@@ -73,6 +73,13 @@ class ClusterViewTest {
     }
 
     @Test
+    void a_mirror_has_the_series_that_its_alert_compares() {
+        other.getTiersBuilder().addMirrorsBuilder().setName("far").setRole("source").setAgeSeconds(90).setAgeLimitSeconds(60);
+        assertThat(metrics(view(other))).contains("cairn_mirror_age_seconds{mirror=\"far\",role=\"source\"} 90",
+                "cairn_mirror_age_limit_seconds{mirror=\"far\",role=\"source\"} 60");
+    }
+
+    @Test
     void a_failed_mount_is_listed_although_the_server_has_dropped_it() {
         seen.clearMounts();
         assertThat(view(other).getMountsList()).isEmpty();
