@@ -254,6 +254,7 @@ final class RepairHistory extends ClusterHistory {
     }
 
     void scrubWithoutEachDisk() {
+        await("nothing is archived", () -> watchArchive().size() > 2);
         for (var disk : ownedDisks()) {
             pull(disk);
             disks.stream().filter(this::works).limit(1).forEach(redundancy::rot);
