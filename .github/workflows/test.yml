@@ -41,7 +41,7 @@ jobs:
       - name: Test
         run: |
           sudo cp -r . /srv/cairn
-          sudo env JAVA_HOME="$JAVA_HOME" /srv/cairn/test ${{ matrix.words }}
+          sudo env JAVA_HOME="$JAVA_HOME" /srv/cairn/test ${{ matrix.words }} --skips .ci/skips
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}
         with:

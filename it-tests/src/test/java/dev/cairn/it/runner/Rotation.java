@@ -3,6 +3,7 @@ package dev.cairn.it.runner;
 import dev.cairn.it.runner.Job.Kind;
 import dev.cairn.it.runner.Job.Part;
 import dev.cairn.it.runner.Results.Entry;
+import dev.cairn.it.runner.Results.Verdict;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -10,6 +11,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
 
@@ -25,9 +27,9 @@ record Rotation(Map<String, Entry> committed, Map<String, Entry> local, Map<Stri
         ALWAYS, FAILED, STOPPED, NEW_OR_CHANGED, UNCHANGED
     }
 
-    /// The run fails unless such a job passes. So no edit escapes a failure by drawing other jobs.
+    /// The run fails unless such a job passes. So no edit escapes a failure by drawing other jobs, and no job hangs unnoticed.
     boolean isRequired(Job job) {
-        return urgency(job).compareTo(Urgency.FAILED) <= 0;
+        return urgency(job).compareTo(Urgency.STOPPED) <= 0;
     }
 
     boolean fits(Job job, Duration left) {
@@ -70,11 +72,27 @@ record Rotation(Map<String, Entry> committed, Map<String, Entry> local, Map<Stri
         if (job.part() == Part.QUICK || ALWAYS.contains(job.name())) {
             return Urgency.ALWAYS;
         }
-        return last == null ? Urgency.NEW_OR_CHANGED : switch (last.verdict()) {
+        if (last == null) {
+            return hasLostAFailedJob() ? Urgency.FAILED : Urgency.NEW_OR_CHANGED;
+        }
+        return switch (last.verdict()) {
             case FAILED -> Urgency.FAILED;
             case STOPPED -> Urgency.STOPPED;
             case PASSED -> last.fingerprint().equals(fingerprints.get(job.name())) ? Urgency.UNCHANGED : Urgency.NEW_OR_CHANGED;
         };
+    }
+
+    /// A job that failed in the last run is no longer in the plan. It may have been renamed, and any new job may be it.
+    private boolean hasLostAFailedJob() {
+        return local.entrySet().stream()
+                .filter(job -> job.getValue().verdict() == Verdict.FAILED && !fingerprints.containsKey(job.getKey()))
+                .anyMatch(lost -> fingerprints.keySet().stream().map(local::get)
+                        .noneMatch(other -> other != null && other.runBegan().isAfter(lost.getValue().runBegan())));
+    }
+
+    /// A search that has failed is repeated with its seed, which stands in the place of its fingerprint.
+    Optional<String> failedSearchSeed() {
+        return Optional.ofNullable(local.get(Job.SEARCH)).filter(last -> last.verdict() == Verdict.FAILED).map(Entry::fingerprint);
     }
 
     private Entry last(Job job) {

@@ -53,9 +53,21 @@ class RotationTest {
         for (int seed = 0; seed < 20; seed++) {
             assertThat(rotation.mostUrgentFirst(expected, seed)).isEqualTo(expected);
         }
-        assertThat(expected).filteredOn(rotation::isRequired).containsExactly(job("lint"), job("failed"));
-        assertThat(expected).filteredOn(job -> rotation.fits(job, Duration.ofMinutes(1))).containsExactly(job("lint"), job("failed"));
+        assertThat(expected).filteredOn(rotation::isRequired).isEqualTo(expected.subList(0, 3));
+        assertThat(expected).filteredOn(job -> rotation.fits(job, Duration.ofMinutes(1))).isEqualTo(expected.subList(0, 3));
         assertThat(expected).allMatch(job -> rotation.fits(job, Duration.ofMinutes(6))).noneMatch(job -> rotation.fits(job, Duration.ZERO));
+    }
+
+    @Test
+    void neither_a_new_name_nor_a_new_seed_escapes_a_failure() {
+        var failed = entry(Verdict.FAILED, "17", 1);
+        var plan = Map.of("renamed", "a", Job.SEARCH, "a");
+        var next = new Rotation(Map.of(), Map.of("former", failed, Job.SEARCH, failed), plan);
+        assertThat(next.isRequired(job("renamed"))).isTrue();
+        assertThat(next.failedSearchSeed()).contains("17");
+        var later = new Rotation(Map.of(), Map.of("former", failed, Job.SEARCH, entry(Verdict.PASSED, "17", 2)), plan);
+        assertThat(later.isRequired(job("renamed"))).isFalse();
+        assertThat(later.failedSearchSeed()).isEmpty();
     }
 
     @Test

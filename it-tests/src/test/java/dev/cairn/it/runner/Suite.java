@@ -18,6 +18,7 @@ import java.util.stream.Stream;
 /// Runs the jobs of a [Plan] in [Lanes], from the root of a built source tree.
 final class Suite {
     private static final Path LOGS = Path.of("target", "test-logs");
+    private static final String SEED = "-Dcairn.seed=";
 
     private final Instant began = Instant.ofEpochSecond(Long.getLong("cairn.test.began", Instant.now().getEpochSecond()));
     private final Report report = new Report(System.out);
@@ -56,11 +57,15 @@ final class Suite {
     private void play(int round) throws Exception {
         Path logs = Files.createDirectories(options.rounds() == 1 ? LOGS : LOGS.resolve("round-" + round));
         List<String> properties = new ArrayList<>(options.properties());
-        if (options.searches() && !options.sets("cairn.seed")) {
-            properties.add("-Dcairn.seed=" + new SplittableRandom().nextInt(Integer.MAX_VALUE));
+        if (options.searches() && options.budget().isPresent() && rotation.failedSearchSeed().isPresent()) {
+            properties.removeIf(property -> property.startsWith(SEED));
+            properties.add(SEED + rotation.failedSearchSeed().get());
+            System.out.println("the last search failed, so this one repeats " + properties.getLast());
+        } else if (options.searches() && !options.sets("cairn.seed")) {
+            properties.add(SEED + new SplittableRandom().nextInt(Integer.MAX_VALUE));
             System.out.println("searching with " + properties.getLast());
         } else if (round > 1 && !options.sets("cairn.seed")) {
-            properties.add("-Dcairn.seed=" + round);
+            properties.add(SEED + round);
         }
         if (options.rounds() > 1) {
             System.out.printf("round %d of %d%n", round, options.rounds());
@@ -108,7 +113,7 @@ final class Suite {
         Path log = logs.resolve(job.name() + ".log");
         // Beside a search, the seed is the search's, and the other tests keep their own.
         List<String> properties = Stream.concat(common.stream(), job.properties().stream())
-                .filter(property -> job.searches() || !options.searches() || !property.startsWith("-Dcairn.seed=")).toList();
+                .filter(property -> job.searches() || !options.searches() || !property.startsWith(SEED)).toList();
         JobProcess.End end = processes.run(job, properties, log, timeLeft());
         Duration took = Duration.between(jobBegan, Instant.now());
         List<Outcome> outcomes = Stream.concat(end.outcomes().stream().map(outcome -> options.skips().judge(job.name(), outcome)),
@@ -116,10 +121,12 @@ final class Suite {
         report.ended(job.name(), outcomes, properties, log, took);
         JUnitXml.write(log.resolveSibling("TEST-" + job.name() + ".xml"), job.name(), outcomes, took);
         // A pass with other properties, or with skips that nobody has judged, must not clear a failure.
-        if (!options.skips().equals(AllowedSkips.ANY) && !options.selectsClasses() && properties.equals(job.properties())) {
+        boolean isUsual = job.searches() ? options.budget().isPresent() && properties.size() == 1 : properties.equals(job.properties());
+        if (isUsual && !options.skips().equals(AllowedSkips.ANY) && !options.selectsClasses()) {
             Verdict verdict = Result.FAILED.countIn(outcomes) > 0 ? Verdict.FAILED : end.stopped() ? Verdict.STOPPED : Verdict.PASSED;
-            Results.put(Results.LOCAL, job.name(),
-                    new Results.Entry(verdict, took, rotation.fingerprints().getOrDefault(job.name(), "0"), began));
+            String fingerprint = job.searches() ? properties.getFirst().substring(SEED.length())
+                    : rotation.fingerprints().getOrDefault(job.name(), "0");
+            Results.put(Results.LOCAL, job.name(), new Results.Entry(verdict, took, fingerprint, began));
         }
         return job;
     }
