@@ -157,7 +157,7 @@ public final class Disk implements AutoCloseable {
         }
         if (foreign.isPresent()) {
             throw new DeviceException(("%s: carries %s in the place of a Cairn label, and is left alone. If it was formatted by mistake, "
-                    + "clear that with wipefs -a").formatted(file.name(), foreign.get()));
+                    + "clear that with %s").formatted(file.name(), foreign.get(), Wipefs.ADVICE));
         }
     }
 
@@ -267,8 +267,8 @@ public final class Disk implements AutoCloseable {
     }
 
     private DeviceException refusal(String what) {
-        return new DeviceException("%s: %s; give another device, or destroy its contents with wipefs -a and zeros in its first MiB"
-                .formatted(file.name(), what));
+        return new DeviceException("%s: %s; give another device, or destroy its contents with %s and zeros in its first MiB"
+                .formatted(file.name(), what, Wipefs.ADVICE));
     }
 
     /// Labels a blank disk. One that has a label of the volume keeps it.

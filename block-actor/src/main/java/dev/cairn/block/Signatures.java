@@ -106,8 +106,8 @@ final class Signatures {
     static void requireNoneBesideLabel(LocalDevice file, String afterWipefs) throws DeviceException {
         var foreign = findBesideLabel(file);
         if (foreign.isPresent())
-            throw new DeviceException("%s: carries %s beside its Cairn label, and is left alone. If that was a mistake, clear it with wipefs -a; %s"
-                    .formatted(file.name(), foreign.get(), afterWipefs));
+            throw new DeviceException("%s: carries %s beside its Cairn label, and is left alone. If that was a mistake, clear it with %s; %s"
+                    .formatted(file.name(), foreign.get(), Wipefs.ADVICE, afterWipefs));
     }
 
     /// @param head the first 256 KiB, zeros where the device is shorter

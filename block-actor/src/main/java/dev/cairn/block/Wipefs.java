@@ -11,6 +11,9 @@ import org.jspecify.annotations.NullMarked;
 /// Runs wipefs(8). It knows every signature that blkid and udev know, also those of RAID members at a disk's end.
 @NullMarked
 public final class Wipefs {
+    /// For messages. Without --force, wipefs erases a partition table only on a whole disk.
+    static final String ADVICE = "wipefs -a (add --force for a partition table inside a partition or a file)";
+
     private static final String PROGRAM = "wipefs";
     private static final Duration ENDS_WITHIN = Duration.ofSeconds(60);
 

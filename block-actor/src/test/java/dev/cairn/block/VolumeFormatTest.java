@@ -285,7 +285,7 @@ class VolumeFormatTest {
     void a_pair_with_a_partition_table_beside_its_label_is_only_read() throws IOException {
         format();
         TestFiles.put(data, 512, "EFI PART".getBytes(StandardCharsets.UTF_8));
-        assertThatThrownBy(() -> VolumeDevices.open(meta, data)).hasMessageContainingAll(data.toString(), "GPT", "wipefs -a");
+        assertThatThrownBy(() -> VolumeDevices.open(meta, data)).hasMessageContainingAll(data.toString(), "GPT", "wipefs -a", "--force");
         VolumeDevices.open(meta, data, LocalDevice.Mode.READ_ONLY).close();
     }
 
