@@ -258,7 +258,8 @@ public final class Placement {
             }
         }
         markUnverified();
-        boolean unfinished = lacksRoom || health.converts || bytesBeyondLimit() > 0
+        // A reserve that the files have outgrown has to get the room of deleted files before writers do.
+        boolean unfinished = lacksRoom || health.converts || dataBytes() > dataLimitBytes
                 || map.devices().stream().map(Removal::of).anyMatch(Removal::dropsRecord)
                 || irregular.stream().anyMatch(piece -> piece.chunk.copies().size() > spread.copies(piece.chunk.space()));
         var step = new Step(draft.change.build(), metadataEnd, draft.dataAddresses.end, unfinished, lacksRoom,

@@ -157,8 +157,10 @@ public final class OperatorDesk {
         long excessBytes = state.report().getData().getUsed() * Role.DATA.blockBytes() - limitBytes.getAsLong();
         boolean shrinks = protection.canShrinkTo(spread, limitBytes.getAsLong());
         if (excessBytes >= 0 && !shrinks) {
-            throw new Refusal("the data is %d MiB too large for this reserve; add a device or delete files first"
-                    .formatted(Math.ceilDiv(excessBytes + 1, 1 << 20)));
+            var snapshots = state.pools().dataSnapshots().count() == 0 ? ""
+                    : ". Deleted files count until their snapshots have gone: see 'cairn snapshot list DIR'";
+            throw new Refusal("the data is %d MiB too large for this reserve; add a device or delete files first%s"
+                    .formatted(Math.ceilDiv(excessBytes + 1, 1 << 20), snapshots));
         }
         if (!force && state.pools().dataSnapshots().count() > 0 && !shrinks) {
             throw new Refusal("the free space lies between blocks of snapshots, so the volume cannot shrink by this reserve; "

@@ -366,6 +366,25 @@ class CompactionTest {
         volume.fill(0.9);
         assertThat(order(CopyPolicy.newBuilder().setReservedDisks(1)).getRefused().getWhy()).contains("too large for this reserve");
         assertThat(order(CopyPolicy.newBuilder().setReservedDisks(2)).getRefused().getWhy()).contains("reserve fewer");
+        volume.snapshot(false);
+        assertThat(order(CopyPolicy.newBuilder().setReservedDisks(1)).getRefused().getWhy()).contains("too large", "snapshots");
+    }
+
+    @Test
+    void a_reserve_that_metadata_has_taken_on_a_full_volume_comes_back_when_files_are_deleted() {
+        make("2", 3, 9);
+        order(volume.map.policy().toBuilder().setReservedDisks(1));
+        settle();
+        var files = pools.dataFree().toList();
+        volume.fill(1);
+        volume.useMetadata(volume.totalBytes(Role.METADATA) / 2);
+        settle();
+        assertThat(verdict()).isNotEqualTo(Verdict.FITS);
+        files.forEach(this::delete);
+        tick(30);
+        settle();
+        volume.fill(1);
+        assertThat(verdict()).as("when the volume is full again").isEqualTo(Verdict.FITS);
     }
 
     @Test
