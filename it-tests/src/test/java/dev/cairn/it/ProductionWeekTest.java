@@ -65,11 +65,13 @@ class ProductionWeekTest {
 
     private void passWeek(ProductionSite site, Path work) throws IOException {
         bash(work, TierPointsTest.BEGIN);
-        var programs = CompletableFuture.supplyAsync(() -> bash(work, TierPointsTest.WORK));
+        // The site has about 80 MiB free, and a week of snapshots keeps all that the programs write.
+        var programs = CompletableFuture.supplyAsync(() -> bash(work, "pause_seconds=1\n" + TierPointsTest.WORK));
         try {
             for (int day = 0; day < GOOD_DAYS; day++) {
                 awaitCommit(site);
                 site.nextDay();
+                System.out.println(site.machines().getFirst().status());
             }
             site.stopAgent();
             awaitCommit(site);
