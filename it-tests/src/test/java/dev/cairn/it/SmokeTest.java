@@ -136,7 +136,8 @@ class SmokeTest {
             launch("tier", "run", "--once", "cold", mount);
             assertThat(cairn("stat", "-s", "online_blocks", file).strip()).isEqualTo("0");
             tier.policy("copy.only = [archived]");
-            var agent = new ProcessBuilder(TestVolume.launcher(), "tier", "run", "cold", mount.toString()).inheritIO();
+            var agent = new ProcessBuilder(TestVolume.launcher(), "tier", "run", "cold", mount.toString())
+                    .redirectOutput(ProcessBuilder.Redirect.DISCARD).redirectError(ProcessBuilder.Redirect.INHERIT);
             agent.environment().putAll(TestVolume.SHORT_LIVED);
             Process running = agent.start();
             try {
