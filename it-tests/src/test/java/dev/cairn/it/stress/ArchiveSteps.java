@@ -72,8 +72,12 @@ final class ArchiveSteps {
         assertThat(run.agent.verify().getDamagedFiles()).as("files with bad copies").isZero();
     }
 
-    /// The agent leaves a file online when a snapshot has all of its blocks: releasing it would free none.
+    /// The agent leaves a file online when the only snapshot has all of its blocks: releasing it would free none.
     static void releaseUnderSnapshot(Run run) throws IOException {
+        // Snapshots that take turns stop no release, so the agent must first see the volume without any.
+        while (!run.snapshots.isEmpty()) SnapshotSteps.delete(run);
+        SpaceSteps.makeRoom(run);
+        agentRelease(run);
         var target = onlineFile(run);
         SnapshotSteps.create(run);
         agentRelease(run);
