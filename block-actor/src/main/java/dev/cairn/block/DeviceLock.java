@@ -11,7 +11,6 @@ import java.time.Duration;
 final class DeviceLock {
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration RETRY_INTERVAL = Duration.ofMillis(20);
-    private static final int LOCK_UN = 8;
 
     private DeviceLock() {}
 
@@ -24,7 +23,7 @@ final class DeviceLock {
         check(name, DiskCalls.tryLock(fd, exclusive));
         // udev lets go soon. A partitioning tool or a node of an earlier version does not, and must keep us out.
         check(name, new Poll(PROBE_TIMEOUT, RETRY_INTERVAL).until(() -> Libc.flock(fd, flock), answer -> answer != -Libc.EAGAIN));
-        check(name, Libc.flock(fd, LOCK_UN));
+        check(name, Libc.flock(fd, Libc.LOCK_UN));
         requireImageUnlocked(name, KernelUse.backingFile(stat));
     }
 

@@ -59,7 +59,7 @@ public final class FileNames {
     }
 
     public static byte[] bytes(String text) {
-        if (text.codePoints().noneMatch(FileNames::isEscape)) {
+        if (isAscii(text) || text.codePoints().noneMatch(FileNames::isEscape)) {
             return text.getBytes(UTF_8);
         }
         var bytes = new ByteArrayOutputStream();
@@ -72,7 +72,7 @@ public final class FileNames {
     }
 
     public static Path path(String text) {
-        if (text.chars().allMatch(c -> c < 0x80)) {
+        if (isAscii(text)) {
             return Path.of(text);
         }
         var path = text.startsWith("/") ? ROOT : Path.of("");
@@ -102,6 +102,16 @@ public final class FileNames {
             return "\\" + text;
         }
         return "$'" + HexFormat.of().withPrefix("\\x").formatHex(bytes(text)) + "'";
+    }
+
+    /// Walks of a tree call this several times for each name, where a stream shows in the profile.
+    private static boolean isAscii(String text) {
+        for (int at = 0; at < text.length(); at++) {
+            if (text.charAt(at) >= 0x80) {
+                return false;
+            }
+        }
+        return true;
     }
 
     private static boolean isEscape(int codePoint) {

@@ -10,6 +10,7 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
 import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
@@ -18,7 +19,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.function.Function;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
@@ -34,6 +35,8 @@ public final class HeldFile implements AutoCloseable {
     private static final int AT_SYMLINK_FOLLOW = 0x400;
     private static final int PATH_MAX = 4096;
     private static final int ECANCELED = 125;
+    private static final int STATX_BYTES = 256;
+    private static final MemorySegment EMPTY_PATH = Arena.global().allocateFrom("");
     private static final MethodHandle LINKAT = Binding.call("linkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_INT);
     private static final MethodHandle READLINKAT = Binding.call("readlinkat", JAVA_LONG, JAVA_INT, ADDRESS, ADDRESS, JAVA_LONG);
     private static final MethodHandle CHOWN = Binding.call("chown", JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
@@ -49,10 +52,12 @@ public final class HeldFile implements AutoCloseable {
     }
 
     private final int fd;
+    private final Path path;
     private final Status status;
 
     private HeldFile(int fd) throws IOException {
         this.fd = require(fd);
+        path = Path.of("/proc/self/fd/" + fd);
         try {
             status = currentStatus();
         } catch (IOException e) {
@@ -106,7 +111,7 @@ public final class HeldFile implements AutoCloseable {
 
     /// Leads to this inode, also if it is a symbolic link.
     public Path path() {
-        return Path.of("/proc/self/fd/" + fd);
+        return path;
     }
 
     /// As it was when the file was opened.
@@ -116,21 +121,38 @@ public final class HeldFile implements AutoCloseable {
 
     /// Unlike the device number, this tells a bind mount from its surroundings.
     public int mountId() throws IOException {
-        return Files.readAllLines(Path.of("/proc/self/fdinfo/" + fd)).stream().filter(line -> line.startsWith("mnt_id:"))
-                .mapToInt(line -> Integer.parseInt(line.split("\\s+")[1])).findFirst().orElseThrow();
+        var info = Files.readString(Path.of("/proc/self/fdinfo/" + fd));
+        int at = info.indexOf(':', info.indexOf("mnt_id:")) + 1;
+        return Integer.parseInt(info.substring(at, info.indexOf('\n', at)).strip());
     }
 
     public boolean isDirectory() {
         return status.type() == DIRECTORY;
     }
 
+    /// java.nio would also ask for the birth time, which costs a FUSE request for each file. The offsets are those of struct statx.
     public Status currentStatus() throws IOException {
-        var all = Files.readAttributes(path(), "unix:mode,ino,rdev,nlink,uid,gid,size,lastAccessTime,lastModifiedTime,ctime,dev");
-        Function<String, Object> field = name -> Objects.requireNonNull(all.get(name));
-        return new Status((int) field.apply("mode"), (long) field.apply("ino"), (long) field.apply("rdev"),
-                (int) field.apply("nlink"), (int) field.apply("uid"), (int) field.apply("gid"), (long) field.apply("size"),
-                (FileTime) field.apply("lastAccessTime"), (FileTime) field.apply("lastModifiedTime"), (FileTime) field.apply("ctime"),
-                (long) field.apply("dev"));
+        ByteBuffer all;
+        try (var arena = Arena.ofConfined()) {
+            var out = arena.allocate(STATX_BYTES, Long.BYTES);
+            require(Libc.statx(fd, EMPTY_PATH, Libc.AT_EMPTY_PATH, out));
+            all = ByteBuffer.wrap(out.toArray(JAVA_BYTE)).order(ByteOrder.nativeOrder());
+        }
+        return new Status(all.getChar(28), all.getLong(32), device(all, 128), all.getInt(16), all.getInt(20), all.getInt(24),
+                all.getLong(40), time(all, 64), time(all, 112), time(all, 96), device(all, 136));
+    }
+
+    private static FileTime time(ByteBuffer statx, int at) {
+        long seconds = statx.getLong(at);
+        return seconds < Instant.MIN.getEpochSecond() || seconds > Instant.MAX.getEpochSecond() ? FileTime.from(seconds, TimeUnit.SECONDS)
+                : FileTime.from(Instant.ofEpochSecond(seconds, statx.getInt(at + Long.BYTES)));
+    }
+
+    /// As makedev(3), for the kernel's majors of 12 bits and minors of 20.
+    private static long device(ByteBuffer statx, int at) {
+        long major = statx.getInt(at);
+        long minor = statx.getInt(at + Integer.BYTES);
+        return (major << 8) | (minor & 0xff) | ((minor >> 8) << 20);
     }
 
     public void link(HeldFile dir, Path name) throws IOException {

@@ -25,7 +25,7 @@ public final class Libc {
             O_TMPFILE = Architecture.choose(0x410000, 0x404000);
     public static final int O_NOATIME = 0x40000, O_DIRECTORY = Architecture.choose(0x10000, 0x4000),
             O_NOFOLLOW = Architecture.choose(0x20000, 0x8000);
-    public static final int LOCK_SH = 1, LOCK_EX = 2, LOCK_NB = 4;
+    public static final int LOCK_SH = 1, LOCK_EX = 2, LOCK_NB = 4, LOCK_UN = 8;
     public static final int FALLOC_FL_KEEP_SIZE = 1, FALLOC_FL_PUNCH_HOLE = 2;
     public static final int O_APPEND = 02000, O_NONBLOCK = 04000;
     public static final int RWF_NOWAIT = 8;
@@ -66,9 +66,13 @@ public final class Libc {
 
     /// @param path of any length, as [FileNames] writes it
     public static int open(String path, int flags) {
+        // Mode 0: a new file is nobody else's.
+        return open(path, flags, 0);
+    }
+
+    public static int open(String path, int flags, int mode) {
         try (var near = new ShortPath(path)) {
-            // Mode 0: a new file is nobody else's.
-            return runRepeating("open", (errno, arena) -> (int) OPEN.invokeExact(errno, near.cString(arena), flags, 0));
+            return runRepeating("open", (errno, arena) -> (int) OPEN.invokeExact(errno, near.cString(arena), flags, mode));
         }
     }
 
@@ -349,13 +353,17 @@ public final class Libc {
     static StatAnswer statx(int fd, MemorySegment path, int flags) {
         try (var arena = Arena.ofConfined()) {
             var out = arena.allocate(256, 8);
-            int answer = runRepeating("statx", (errno, _) -> (int) STATX.invokeExact(errno, fd, path, flags, STATX_BASIC_STATS, out));
+            int answer = statx(fd, path, flags, out);
             if (answer < 0) return new StatAnswer(-answer, null);
             return new StatAnswer(0, new Stat(
                     Short.toUnsignedInt(out.get(ValueLayout.JAVA_SHORT, 28)),
                     deviceNumber(out, 136), out.get(ValueLayout.JAVA_LONG, 32),
                     out.get(ValueLayout.JAVA_LONG, 40), deviceNumber(out, 128)));
         }
+    }
+
+    static int statx(int fd, MemorySegment path, int flags, MemorySegment out) {
+        return runRepeating("statx", (errno, _) -> (int) STATX.invokeExact(errno, fd, path, flags, STATX_BASIC_STATS, out));
     }
 
     private static long deviceNumber(MemorySegment statx, long at) {
