@@ -2,6 +2,7 @@ package dev.cairn.maintenance.compare;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.linux.Libcrypto;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.lang.foreign.Arena;
@@ -12,7 +13,7 @@ import java.security.NoSuchAlgorithmException;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.NullMarked;
 
-/// Computes the SHA-256 of offset and bytes of each MiB of a file that is not all zeros. So a hole equals written zeros, and Cairn's
+/// Computes the SHA-256 of offset and digest of each MiB of a file that is not all zeros. So a hole equals written zeros, and Cairn's
 /// holes need no reading. Those of other file systems are read, because a wrong SEEK_DATA would mislead the copy and its proof alike.
 @NullMarked
 public final class ContentDigest {
@@ -24,9 +25,11 @@ public final class ContentDigest {
     private ContentDigest() {}
 
     public static ByteString sha256(ByteBuffer bytes) {
-        var digest = newDigest();
-        digest.update(bytes);
-        return ByteString.copyFrom(digest.digest());
+        return ByteString.copyFrom(Libcrypto.sha256(MemorySegment.ofBuffer(bytes)).orElseGet(() -> {
+            var digest = newDigest();
+            digest.update(bytes);
+            return digest.digest();
+        }));
     }
 
     private static MessageDigest newDigest() {
@@ -52,7 +55,7 @@ public final class ContentDigest {
             var bytes = file.read(BUFFER.get(), offset, Math.min(STEP_BYTES, size - offset));
             if (bytes.mismatch(ZEROS.asSlice(0, bytes.byteSize())) >= 0) {
                 digest.update(ByteBuffer.allocate(Long.BYTES).putLong(0, offset));
-                digest.update(bytes.asByteBuffer());
+                digest.update(sha256(bytes.asByteBuffer()).toByteArray());
             }
             readBytes.accept(bytes.byteSize());
             offset += STEP_BYTES;
