@@ -45,7 +45,8 @@ class Sites:
         return self.tree
 
     def pull(self, name: str) -> dict:
-        return json.loads(run(LAUNCHER, 'mirror', 'pull', '--json', '--name', name, '-e', self.ssh, f'source:{self.tree}', self.target / name))
+        return json.loads(run(LAUNCHER, 'mirror', 'pull', '--json', '--name', name, '--keep-last', 3, '--keep-daily', 0,
+                              '-e', self.ssh, f'source:{self.tree}', self.target / name))
 
     def rsync(self, snapshot: str, name: str, *options: str) -> None:
         run('rsync', '-aHAX', *options, '-e', self.ssh, f'shell:{self.source}/.snapshots/{snapshot}/{self.tree.name}/', self.target / name)
@@ -117,7 +118,7 @@ def main() -> None:
     cases = {case.__name__: case for case in (large, include, changes, traffic)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('cases', nargs='*', default=list(cases), help=', '.join(cases))
-    parser.add_argument('--rounds', type=int, default=3, choices=(1, 2, 3), help='a source takes only eight mirrors')
+    parser.add_argument('--rounds', type=int, default=3)
     parser.add_argument('--large-mib', type=int, default=2048)
     parser.add_argument('--image-mib', type=int, default=4096)
     parser.add_argument('--files', type=int, default=1_000_000)

@@ -49,6 +49,11 @@ class BootTest {
     }
 
     @Test
+    void the_timer_of_a_mirror_pulls_and_goes_on_after_a_reboot() throws IOException {
+        run("mirror-timer.sh");
+    }
+
+    @Test
     void disks_are_found_under_other_names() throws IOException {
         run("renamed-disks.sh");
     }

@@ -55,7 +55,9 @@ class CompareTest extends OnTwoMounts {
         assertThat(compare(2, "old a/copy")).contains("the source has no file");
         assertThat(compare(2, "nowhere a/copy")).contains("no such file");
         shell("echo 1 >old/f; cp -a old/. a/copy; cp -al old linked");
-        compare(0, "old link");
+        assertThat(compare(0, "old link")).doesNotContain("one file system");
+        shell("cp -a old a/second");
+        assertThat(compare(0, "a/copy b/second")).contains("both trees are on one file system");
         assertThat(compare(2, "link a/copy")).contains("same directory");
         assertThat(compare(2, "b/copy a/copy")).contains("same directory");
         assertThat(compare(2, "old linked")).contains("f: both trees have the very same file");

@@ -94,6 +94,13 @@ public final class MemoryBucket implements ObjectStore {
         return until;
     }
 
+    /// Returns what brings the objects back.
+    public Runnable loseAll() {
+        var lost = Map.copyOf(objects);
+        objects.clear();
+        return () -> objects.putAll(lost);
+    }
+
     /// The keys of all objects that hold or describe contents.
     List<String> contents() {
         return objects.keySet().stream().filter(key -> key.startsWith("files/") || key.startsWith("packs/")).toList();

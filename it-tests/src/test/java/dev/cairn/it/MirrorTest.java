@@ -3,14 +3,19 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.cairn.maintenance.compare.Comparison;
+import dev.cairn.maintenance.mirror.MirrorVerification;
+import dev.cairn.maintenance.mirror.MirrorVolume;
 import dev.cairn.maintenance.mirror.PullObserver;
 import dev.cairn.proto.MirrorPulled;
 import dev.cairn.text.Json;
+import java.io.FilterOutputStream;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -164,6 +169,114 @@ class MirrorTest {
     }
 
     @Test
+    void pulls_go_on_beside_a_verification_and_keep_its_snapshots_until_it_ends() throws IOException {
+        pull("--keep-last", "1", "--keep-daily", "0");
+        try (var volume = new MirrorVolume(sites.target)) {
+            var verified = MirrorVerification.run(volume, "copy", "", false, _ -> {
+                sites.shell("rm -r source/photos");
+                pull();
+                pull();
+                return sites.connect(in -> in);
+            }, new Comparison(Set.of(), System.out::println));
+            assertThat(verified.getResult()).isEqualTo("equal");
+            assertThat(verified.getSource().getFiles()).isEqualTo(21);
+        }
+        pull();
+        assertThat(TwoSites.snapshots(sites.source, "")).hasSize(1);
+        assertThat(TwoSites.snapshots(sites.target, "")).hasSize(1);
+    }
+
+    @Test
+    void a_snapshot_that_is_deleted_during_a_pull_is_not_blamed_on_its_files() throws IOException {
+        assertThatThrownBy(() -> sites.pull(mirror, TwoSites.noKill(), () -> {
+            var link = sites.connect(in -> in);
+            return new TwoSites.Link(link.input(), new FilterOutputStream(link.output()) {
+                @Override
+                public void write(byte[] bytes, int offset, int length) throws IOException {
+                    if (!TwoSites.snapshots(sites.source, "").isEmpty()) {
+                        deleteSnapshot(sites.source, "");
+                    }
+                    out.write(bytes, offset, length);
+                }
+            }, link.socket());
+        })).hasMessageContaining("was deleted during the pull");
+        pull();
+    }
+
+    @Test
+    void each_of_many_directories_has_a_mirror_while_the_targets_snapshots_suffice() throws IOException {
+        for (int nr = 0; nr < 9; nr++) {
+            sites.served = Files.createDirectory(sites.source.resolve("group" + nr));
+            mirror = sites.target.resolve("group" + nr);
+            tryPull("--name", "group" + nr, "--keep-daily", "1").orFail();
+        }
+        Scratch.refused(tryPull("--keep-daily", "30"), "leave 30 snapshots", "--keep-last");
+    }
+
+    @Test
+    void skipped_files_cost_no_whole_moment_and_arrive_once_they_are_readable() throws Exception {
+        var bucket = new MemoryBucket();
+        try (var tiered = new TieredVolume(sites.dir, 9, bucket)) {
+            sites.served = tiered.mount;
+            tiered.run("mkdir d e; noise 5000 1 >d/changed; ln d/changed e/link").orFail();
+            var whole = pull("--keep-last", "1", "--keep-daily", "0").getSnapshot();
+            tiered.run("noise 9000 2 >d/changed; noise 5000 3 >new; ln new new-link").orFail();
+            tiered.archive();
+            var recovery = bucket.loseAll();
+            for (var change : List.of("echo 1 >first", "mv d renamed; mv new e; echo 2 >second")) {
+                tiered.run(change).orFail();
+                var partial = tryPull("--skip-unreadable");
+                assertThat(partial.code()).isEqualTo(1);
+                assertThat(partial.out()).as(partial.err()).contains("\"skipped_files\": 2", "-partial", "\"content_bytes\": 2,");
+            }
+            assertThat(sites.shell("cd target/copy; find * | sort | xargs")).isEqualTo("e first renamed second");
+            assertThat(sites.overSsh("mirror", "verify", mirror).out()).contains("differences: 4,").doesNotContain("differs");
+            assertThat(sites.shell("cat target/.cairn/mirrors/*/skipped")).contains("new").hasLineCount(2);
+            assertThat(sites.target.resolve(".snapshots/" + whole + "/copy/d/changed")).hasSize(5000);
+            assertThat(sites.cairn("mirror", "status", sites.target).out()).contains("in snapshot " + whole, "unreadable files: 2");
+            assertThat(sites.cairn("mirror", "status", tiered.mount).out()).contains("unreadable files: 2");
+            Scratch.refused(sites.cairn("mirror", "promote", mirror), "--partial", "--snapshot " + whole);
+            sites.cairn("mirror", "promote", "--partial", "--dry-run", mirror).orFail();
+            recovery.run();
+            assertThat(pull("--skip-unreadable").getContentBytes()).isEqualTo(14_000);
+            assertThat(TwoSites.snapshots(sites.target, "")).hasSize(1);
+            sites.cairn("mirror", "status", tiered.mount).orFail();
+        }
+    }
+
+    @Test
+    void releases_free_the_sources_space_after_the_next_pull_and_send_nothing() throws Exception {
+        try (var tiered = new TieredVolume(sites.dir, 9, new MemoryBucket())) {
+            sites.served = tiered.mount;
+            tiered.useRealDate();
+            tiered.change("for n in 1 2 3 4; do noise 4000000 $n >$n; done");
+            long freeBytes = tiered.mount.toFile().getUsableSpace();
+            for (int round = 0; round < 2; round++) {
+                tryPull().orFail();
+                tiered.archive();
+            }
+            assertThat(tiered.agent.stat("4").getOnlineBlocks()).isZero();
+            assertThat(tryPull().orFail().out()).contains("\"content_bytes\": 0,");
+            Scratch.eventually(() -> assertThat(tiered.mount.toFile().getUsableSpace()).isGreaterThan(freeBytes + 14 * MIB));
+            sites.shell("diff -r 9/plain target/copy");
+        }
+    }
+
+    @Test
+    void an_offline_file_may_be_larger_than_the_sources_free_space() throws Exception {
+        try (var tiered = new TieredVolume(sites.dir, 9, new MemoryBucket())) {
+            sites.served = tiered.mount;
+            tiered.change("noise 66000000 >film");
+            long freeBytes = tiered.mount.toFile().getUsableSpace();
+            tiered.archive();
+            Scratch.eventually(() -> assertThat(tiered.mount.toFile().getUsableSpace()).isGreaterThan(freeBytes + 60 * MIB));
+            tiered.run("fallocate -l %d .cairn/filler".formatted(tiered.mount.toFile().getUsableSpace() - 40 * MIB)).orFail();
+            tryPull().orFail();
+            sites.shell("diff -r 9/plain target/copy");
+        }
+    }
+
+    @Test
     void two_mirrors_keep_their_own_bases() throws Exception {
         var first = mirror;
         pull("--name", "a");
@@ -245,12 +358,17 @@ class MirrorTest {
     }
 
     @Test
-    void a_tier_of_the_mirror_copies_the_pulled_files() throws Exception {
+    void a_tier_of_the_mirror_copies_and_releases_the_pulled_files() throws Exception {
         try (var tiered = new TieredVolume(sites.dir, 9, new MemoryBucket())) {
+            tiered.useRealDate();
             mirror = tiered.mount.resolve("copy");
             pull();
-            tiered.agent.copy();
-            assertThat(tiered.agent.copyOf("copy/large")).isNotNull();
+            tiered.archive();
+            tryPull().orFail();
+            tiered.archive();
+            assertThat(tiered.agent.stat("copy/large").getOnlineBlocks()).isZero();
+            sites.shell("echo changed 1<>source/large");
+            assertThat(pull().getContentBytes()).isEqualTo(4096);
         }
     }
 

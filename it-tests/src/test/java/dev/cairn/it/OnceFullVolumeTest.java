@@ -3,10 +3,12 @@ package dev.cairn.it;
 import static dev.cairn.it.posix.Posix.SELF;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.it.OwnedCluster.Machine;
 import dev.cairn.it.posix.Linux;
 import dev.cairn.it.stress.Descriptor;
+import dev.cairn.linux.Libc;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
@@ -157,6 +159,30 @@ class OnceFullVolumeTest {
         Scratch.eventually(() -> assertThat(status()).contains("device-out", "any two devices").doesNotContain("too-few-copies"));
         assertFilesIn(".snapshots/s" + snapshotNr);
         order("check");
+    }
+
+    @Test
+    void compaction_makes_room_beside_a_mirror_and_no_moved_block_travels() throws IOException {
+        assumeTrue(Libc.effectiveUid() == 0, "needs root");
+        fill("4+2", 7);
+        var far = cluster.machine("far");
+        far.up().orFail();
+        var mirror = far.mount.resolve("copy");
+        var ssh = "sh -c 'exec %s mirror serve %s'".formatted(TestVolume.launcher(), machine.mount);
+        Object[] pull = {"mirror", "pull", "--json", "--ssh", ssh, "a:" + machine.mount, mirror};
+        far.cairn(pull).orFail();
+        perforate();
+        far.cairn(pull).orFail();
+        Scratch.eventually(() -> assertThat(status()).contains("the snapshots up to mirror-").doesNotContain("compacting"));
+        // The files get new versions, so their moved blocks have to be compared.
+        perforate();
+        var outputs = new ArrayList<String>();
+        Scratch.eventually(() -> {
+            outputs.add(far.cairn(pull).out());
+            assertThat(status()).contains("the rebuild of any one disk would fit\n");
+        });
+        assertThat(outputs).allSatisfy(output -> assertThat(output).contains("\"content_bytes\": 0,"));
+        assertFilesIn(mirror.toString());
     }
 
     @Test

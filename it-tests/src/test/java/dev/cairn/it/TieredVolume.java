@@ -61,6 +61,11 @@ final class TieredVolume implements AutoCloseable {
         run(script + "\ncd ../plain\n" + script).orFail();
     }
 
+    /// Agents then take the snapshots for recent ones.
+    void useRealDate() {
+        mounts.volume.hasRealDate = true;
+    }
+
     void archive() throws IOException {
         agent.copy();
         agent.release();

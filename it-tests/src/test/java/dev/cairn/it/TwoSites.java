@@ -55,6 +55,7 @@ final class TwoSites implements AutoCloseable {
     Path addVolume(String name) throws Exception {
         var mount = Files.createDirectories(dir.resolve(name));
         volumes.add(new TwoMounts(mount, Files.createDirectories(dir.resolve(name + "-too")), 8192, volumes.size() + 1L));
+        volumes.getLast().volume.hasRealDate = true;
         return mount;
     }
 
@@ -132,7 +133,7 @@ final class TwoSites implements AutoCloseable {
     MirrorPulled pull(Path mirror, PullObserver observer, SourceLink.Dialer dialer) throws IOException {
         Files.createDirectories(mirror);
         try (var volume = new MirrorVolume(target); var locked = MirrorTarget.lock(volume, target.relativize(mirror).toString())) {
-            var options = new Pull.Options(new SourceAddress("host", served), null, false, Duration.ofDays(1), 2, 0);
+            var options = new Pull.Options(new SourceAddress("host", served), null, false, false, Duration.ofDays(1), 2, 0);
             return new Pull(locked, options, observer).run(dialer);
         }
     }

@@ -73,6 +73,8 @@ fails follow 'The proof' >"$work/proof"
 [ "$(grep ^differs "$work/proof" | xargs)" = 'differs large: xattr user.colour differs unseen: contents' ]
 follow 'The last pass' 's/^rsync/& --checksum/'
 follow 'The proof'
+fails follow 'The proof' "s, $old, $archive/old/tree," >"$work/proof"
+grep 'source is on the new volume' "$work/proof"
 same "$old" "$archive/old"
 is_sparse "$archive/old/sparse"
 

@@ -42,6 +42,7 @@ public final class Comparison {
         if (left != null && right != null && isSame(left, right)) {
             throw new IOException("both paths lead to the same directory, so nothing can be proven: name the source and its copy");
         }
+        result.setSameFileSystem(left != null && right != null && left.hasMetadata() && left.getFileSystem() == right.getFileSystem());
         while (left != null || right != null) {
             int order = left == null ? 1 : right == null ? -1 : TreePaths.ORDER.compare(path(left), path(right));
             var first = Objects.requireNonNull(order <= 0 ? left : right);

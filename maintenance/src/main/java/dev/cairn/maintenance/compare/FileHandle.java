@@ -30,14 +30,19 @@ public final class FileHandle implements AutoCloseable {
 
     /// Does without O_NOATIME for a stranger to the file, and without O_DIRECT where the file system lacks that.
     public FileHandle(Path path, int flags) throws IOException {
-        this.path = path;
-        fd = (int) require(open(FileNames.text(path), flags | Libc.O_CLOEXEC));
+        this(path, flags, 0);
     }
 
-    private static int open(String path, int flags) {
-        int answer = Libc.open(path, flags);
+    /// @param mode of a new file
+    public FileHandle(Path path, int flags, int mode) throws IOException {
+        this.path = path;
+        fd = (int) require(open(FileNames.text(path), flags | Libc.O_CLOEXEC, mode));
+    }
+
+    private static int open(String path, int flags, int mode) {
+        int answer = Libc.open(path, flags, mode);
         int refused = answer == -Libc.EPERM ? Libc.O_NOATIME : answer == -Libc.EINVAL ? Libc.O_DIRECT : 0;
-        return (flags & refused) == 0 ? answer : open(path, flags & ~refused);
+        return (flags & refused) == 0 ? answer : open(path, flags & ~refused, mode);
     }
 
     /// Turns the negative errno of a system call into an exception.
@@ -91,6 +96,15 @@ public final class FileHandle implements AutoCloseable {
     public boolean tryLock() throws IOException {
         int answer = Libc.flock(fd, Libc.LOCK_EX | Libc.LOCK_NB);
         return answer != -Libc.EAGAIN && require(answer) == 0;
+    }
+
+    /// Whether somebody else has the lock. The unlock is explicit, because the kernel reports a close late.
+    public boolean isLocked() throws IOException {
+        if (!tryLock()) {
+            return true;
+        }
+        require(Libc.flock(fd, Libc.LOCK_UN));
+        return false;
     }
 
     /// Asks the Cairn volume that has this file, and leaves its error in the reply.

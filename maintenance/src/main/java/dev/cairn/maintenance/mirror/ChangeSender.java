@@ -12,10 +12,14 @@ import dev.cairn.proto.DiffSnapshotsReply;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.StatMoreReply;
+import dev.cairn.proto.UnreadableFile;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
@@ -38,10 +42,15 @@ final class ChangeSender implements AutoCloseable {
     private final SpillMap linkTargets = new SpillMap();
     /// Inodes with several names whose changed ranges have been sent.
     private final SpillMap patched = new SpillMap();
+    /// Inodes that the mirror's copy of the base lacks, and those that are left out this time.
+    private final Set<Long> lacking;
+    private final Set<Long> skipped;
     private @Nullable SnapshotTree base;
     private long moves;
 
-    ChangeSender(SnapshotTree now, FrameWriter out) {
+    ChangeSender(SnapshotTree now, List<UnreadableFile> lacking, List<UnreadableFile> skipped, FrameWriter out) {
+        this.lacking = lacking.stream().map(UnreadableFile::getIno).collect(Collectors.toSet());
+        this.skipped = skipped.stream().map(UnreadableFile::getIno).collect(Collectors.toSet());
         this.now = now;
         this.out = out;
     }
@@ -55,6 +64,9 @@ final class ChangeSender implements AutoCloseable {
         listed.put("", NO_MOVE);
         volume.diff(DiffSnapshots.newBuilder().setFromNr(earlier.info.getNr()).setToNr(now.info.getNr()).setByInode(true), now.path,
                 row -> collect(row, earlier));
+        for (long ino : Stream.concat(lacking.stream(), skipped.stream()).distinct().toList()) {
+            collectAsNew(ino, earlier);
+        }
         for (var path : detached.keysReversed()) {
             out.write(MirrorFrame.newBuilder().setDetach(MirrorFrame.Detach.newBuilder().setPath(TreePaths.bytes(path))
                     .setMove(Long.parseLong(detached.get(path)))));
@@ -80,6 +92,9 @@ final class ChangeSender implements AutoCloseable {
     }
 
     private void collect(DiffSnapshotsReply.Row row, SnapshotTree earlier) throws IOException {
+        if (lacking.contains(row.getIno()) || skipped.contains(row.getIno())) {
+            return;
+        }
         var what = row.getWhat();
         var path = belowTop(row.getPath());
         var from = what == DiffSnapshotsReply.What.REMOVED ? path : belowTop(row.getOldPath());
@@ -99,6 +114,22 @@ final class ChangeSender implements AutoCloseable {
                 imported.put(to, "");
             }
         }
+    }
+
+    /// The directories of such a file change at the mirror, so they need their times again.
+    private void collectAsNew(long ino, SnapshotTree earlier) throws IOException {
+        if (!lacking.contains(ino)) {
+            earlier.findName(ino, name -> {
+                detached.put(name, NO_MOVE);
+                return false;
+            });
+        }
+        now.findName(ino, name -> {
+            listed.putIfAbsent(TreePaths.parent(name), NO_MOVE);
+            listed.put(name, NO_MOVE);
+            added.put(name, "");
+            return false;
+        });
     }
 
     private @Nullable String belowTop(ByteString fromRoot) {
@@ -127,6 +158,9 @@ final class ChangeSender implements AutoCloseable {
 
     private void sendNew(HeldFile file, String path) throws IOException {
         var stat = now.view.stat(file.status().ino());
+        if (skipped.contains(stat.getIno())) {
+            return;
+        }
         var entry = entry(file, path, stat);
         var linkTarget = file.isDirectory() || stat.getLinks() < 2 ? path : linkTarget(stat.getIno(), path);
         if (!linkTarget.equals(path)) {

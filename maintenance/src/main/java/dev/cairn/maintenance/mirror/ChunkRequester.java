@@ -25,7 +25,7 @@ final class ChunkRequester {
     private static final int FLUSH_EVERY = 64;
 
     /// @param file where the chunks go; when all have come, it is renamed to `finished`
-    record Transfer(String path, long size, boolean isNew, Path file, Path finished) {}
+    record Transfer(String path, long ino, int mode, long size, boolean isNew, Path file, Path finished) {}
 
     /// What the receiver does next.
     sealed interface Expected {
@@ -52,12 +52,13 @@ final class ChunkRequester {
         boolean resumes = target.staging.prune();
         try (var plan = target.staging.readPlan(); var tree = new ConfinedTree(target.top)) {
             for (MirrorEntry entry; (entry = plan.nextEntry()) != null; ) {
-                if (entry.getVersion().isEmpty()) {
+                var wanted = entry.getMetadata();
+                if (entry.getVersion().isEmpty() || wanted.getSize() == 0) {
                     continue;
                 }
                 var finished = target.staging.staged(entry);
                 var file = resumes && Files.exists(target.staging.stale(entry)) ? target.staging.stale(entry) : finished;
-                var transfer = new Transfer(TreePaths.text(entry.getPath()), entry.getMetadata().getSize(),
+                var transfer = new Transfer(TreePaths.text(entry.getPath()), entry.getIno(), wanted.getMode(), wanted.getSize(),
                         entry.getOrigin() == MirrorEntry.Origin.NEW, file, finished);
                 try (var held = transfer.isNew ? null : tree.open(TreePaths.text(entry.getBasis()), HeldFile.REGULAR);
                      var basis = held == null ? null : new FileHandle(held.path(), Libc.O_NOATIME);

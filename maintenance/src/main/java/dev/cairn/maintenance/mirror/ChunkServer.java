@@ -10,10 +10,12 @@ import dev.cairn.maintenance.compare.FileHandle;
 import dev.cairn.maintenance.compare.Pipeline;
 import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.UnreadableFile;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.ExecutorService;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -47,6 +49,20 @@ final class ChunkServer implements AutoCloseable {
         }
     }
 
+    /// Reads again the chunk at which each file has failed, so that a large damaged file does not travel with every pull.
+    static void skipUnreadable(SnapshotTree snapshot, List<UnreadableFile> files, MirrorFrame.Offer.Builder offer) throws IOException {
+        try (var server = new ChunkServer(snapshot)) {
+            for (var file : files) {
+                var path = snapshot.findName(file.getIno(), _ -> true);
+                long rest = path == null ? 0 : snapshot.view.stat(file.getIno()).getSize() - file.getOffset();
+                if (path != null && rest > 0 && server.answer(MirrorFrame.Read.newBuilder().setPath(TreePaths.bytes(path))
+                        .setOffset(file.getOffset()).setLength((int) Math.min(rest, FrameRules.CHUNK_BYTES)).build()).hasUnreadable()) {
+                    offer.addSkipped(file).addSkippedPaths(FrameRules.printable(TreePaths.shown(path)));
+                }
+            }
+        }
+    }
+
     private static void dispatch(SnapshotTree snapshot, FrameReader in, Pipeline<MirrorFrame.Chunk> into) throws IOException {
         var servers = new ArrayList<ChunkServer>();
         try {
@@ -63,7 +79,7 @@ final class ChunkServer implements AutoCloseable {
         }
     }
 
-    private MirrorFrame.Chunk answer(MirrorFrame.Read read) {
+    private MirrorFrame.Chunk answer(MirrorFrame.Read read) throws IOException {
         var chunk = MirrorFrame.Chunk.newBuilder();
         try {
             var bytes = file(read.getPath()).read(buffer, read.getOffset(), read.getLength());
@@ -72,6 +88,7 @@ final class ChunkServer implements AutoCloseable {
             }
             return chunk.setData(ByteString.copyFrom(bytes.asByteBuffer())).build();
         } catch (IOException e) {
+            snapshot.requireExists();
             return chunk.setUnreadable(FileHandle.reason(e)).build();
         }
     }

@@ -1,6 +1,7 @@
 package dev.cairn.maintenance.mirror;
 
 import dev.cairn.block.Poll;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
@@ -10,12 +11,15 @@ import dev.cairn.maintenance.compare.Pipeline;
 import dev.cairn.maintenance.compare.Sequence;
 import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.UnreadableFile;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -32,11 +36,12 @@ final class ContentFetcher {
     private final MirrorTarget target;
     private final FrameReader in;
     private final PullObserver observer;
-    private final MemorySegment buffer = Arena.ofAuto().allocate(FrameRules.CHUNK_BYTES);
+    private final MemorySegment buffer = Arena.ofAuto().allocate(FrameRules.CHUNK_BYTES, Sizes.BLOCK_BYTES);
     private @Nullable FileHandle file;
     private @Nullable Path madeDirectory;
     private long writtenUpTo;
     private boolean isUnreadable;
+    private final List<UnreadableFile> unreadable = new ArrayList<>();
     private long unreadableFiles;
     private String firstUnreadable = "";
     private long contentBytes;
@@ -60,11 +65,17 @@ final class ContentFetcher {
                 throw e;
             }
         }
-        if (unreadableFiles > 0) {
-            throw new IOException("the source cannot read %s%s: mend or delete that there, and pull again"
-                    .formatted(firstUnreadable, unreadableFiles == 1 ? "" : " and " + (unreadableFiles - 1) + " more"));
-        }
         return contentBytes;
+    }
+
+    /// Returns the files that the source could not read, and fails if there are more than `tolerated`.
+    List<UnreadableFile> unreadable(int tolerated) throws IOException {
+        if (unreadableFiles > tolerated) {
+            throw new IOException("the source cannot read %s%s: mend or delete that there. --skip-unreadable leaves out up to %d such files"
+                    .formatted(firstUnreadable, unreadableFiles == 1 ? "" : " and " + (unreadableFiles - 1) + " more",
+                            MirrorRules.SKIPPED_MAX));
+        }
+        return unreadable;
     }
 
     private void receiveAll(Sequence<ChunkRequester.Expected> expected, long totalBytes) throws IOException {
@@ -85,7 +96,7 @@ final class ContentFetcher {
     private long receive(ChunkRequester.Answer answer) throws IOException {
         var chunk = in.expect(MirrorFrame.BodyCase.CHUNK).getChunk();
         if (chunk.hasUnreadable()) {
-            noteUnreadable(TreePaths.shown(answer.transfer().path()) + " (" + FrameRules.printable(chunk.getUnreadable()) + ")");
+            noteUnreadable(answer, FrameRules.printable(chunk.getUnreadable()));
         } else if (!chunk.getSame() || !answer.mayBeSame()) {
             FrameRules.require(chunk.getData().size() == answer.length(), "a chunk has the wrong length");
             requireRoom(answer.length());
@@ -98,8 +109,12 @@ final class ContentFetcher {
     }
 
     /// The other files are still fetched, so that the next pull has little left to do.
-    private void noteUnreadable(String what) {
+    private void noteUnreadable(ChunkRequester.Answer answer, String why) {
+        if (!isUnreadable && unreadable.size() < MirrorRules.SKIPPED_MAX) {
+            unreadable.add(UnreadableFile.newBuilder().setIno(answer.transfer().ino()).setOffset(answer.offset()).build());
+        }
         if (!isUnreadable && ++unreadableFiles <= NAMED_FAILURES_MAX) {
+            var what = TreePaths.shown(answer.transfer().path()) + " (" + why + ")";
             firstUnreadable = unreadableFiles == 1 ? what : firstUnreadable;
             observer.note("the source cannot read " + what);
         }
@@ -125,7 +140,8 @@ final class ContentFetcher {
             if (!Objects.equals(transfer.file().getParent(), madeDirectory)) {
                 madeDirectory = Files.createDirectories(transfer.file().getParent());
             }
-            file = new FileHandle(transfer.file(), Libc.O_WRONLY | HeldFile.O_CREAT);
+            // Nobody reads these pages soon. The mode saves most files a chmod.
+            file = new FileHandle(transfer.file(), Libc.O_WRONLY | Libc.O_DIRECT | HeldFile.O_CREAT, transfer.mode() & 0777);
         }
         return file;
     }

@@ -9,6 +9,7 @@ import java.io.DataInputStream;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.ByteBuffer;
 import java.util.Objects;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -70,7 +71,7 @@ final class FrameReader implements Closeable {
             byte[] message = new byte[length];
             in.readFully(message);
             bytes += FrameWriter.HEADER_BYTES + length;
-            FrameRules.require(FrameWriter.checksum(message) == checksum, "a checksum is wrong");
+            FrameRules.require(FrameWriter.checksum(ByteBuffer.wrap(message)) == checksum, "a checksum is wrong");
             var input = UnsafeByteOperations.unsafeWrap(message).newCodedInput();
             input.enableAliasing(true);
             frame = MirrorFrame.parseFrom(input);

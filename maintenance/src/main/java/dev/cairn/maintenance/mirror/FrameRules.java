@@ -9,9 +9,11 @@ import dev.cairn.maintenance.compare.Metadata;
 import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.UnreadableFile;
 import dev.cairn.text.Printable;
 import java.net.ProtocolException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Set;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.NullMarked;
@@ -52,9 +54,15 @@ final class FrameRules {
                 require(MirrorRules.isName(frame.getBegin().getName()), "the mirror's name is malformed");
                 require(MirrorRules.isAgeLimit(Duration.ofSeconds(frame.getBegin().getWarnAfterSec())), "the age limit is out of range");
                 checkWord(frame.getBegin().getBase());
+                checkUnreadable(frame.getBegin().getLackingList());
+                checkUnreadable(frame.getBegin().getSkippableList());
                 checkPath(frame.getBegin().getVerify().getBelow());
             }
-            case OFFER -> checkWord(frame.getOffer().getSnapshot());
+            case OFFER -> {
+                checkWord(frame.getOffer().getSnapshot());
+                checkUnreadable(frame.getOffer().getSkippedList());
+                require(frame.getOffer().getSkippedPathsCount() == frame.getOffer().getSkippedCount(), "a skipped file has no path");
+            }
             case DETACH -> {
                 require(!frame.getDetach().getPath().isEmpty(), "it removes the top directory");
                 checkPath(frame.getDetach().getPath());
@@ -91,6 +99,14 @@ final class FrameRules {
         for (var xattr : file.getXattrsList()) {
             require(isCString(xattr.getName(), NAME_BYTES_MAX) && xattr.getValue().size() <= Sizes.XATTR_BYTES_MAX
                     && !HIDDEN_XATTR.matcher(xattr.getName().toString(ISO_8859_1)).lookingAt(), "an xattr is not allowed");
+        }
+    }
+
+    private static void checkUnreadable(List<UnreadableFile> files) throws ProtocolException {
+        require(files.size() <= MirrorRules.SKIPPED_MAX, "too many files are skipped");
+        for (var file : files) {
+            require(file.getIno() > 0 && file.getUnknownFields().asMap().isEmpty(), "a skipped file is malformed");
+            checkRange(file.getOffset(), file.getOffset() + 1);
         }
     }
 

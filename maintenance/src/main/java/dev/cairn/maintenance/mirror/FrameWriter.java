@@ -1,11 +1,12 @@
 package dev.cairn.maintenance.mirror;
 
+import com.google.protobuf.CodedOutputStream;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.text.Bytes;
 import java.io.BufferedOutputStream;
-import java.io.DataOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.nio.ByteBuffer;
 import java.util.zip.CRC32C;
 import org.jspecify.annotations.NullMarked;
 
@@ -18,28 +19,33 @@ import org.jspecify.annotations.NullMarked;
 final class FrameWriter {
     static final int HEADER_BYTES = 8;
     static final int BUFFER_BYTES = 1 << 16;
-    private final DataOutputStream out;
+    private final OutputStream out;
+    private byte[] buffer = new byte[0];
     private long bytes;
 
     FrameWriter(OutputStream out) {
-        this.out = new DataOutputStream(new BufferedOutputStream(out, BUFFER_BYTES));
+        this.out = new BufferedOutputStream(out, BUFFER_BYTES);
     }
 
-    static int checksum(byte[] message) {
+    static int checksum(ByteBuffer message) {
         var crc = new CRC32C();
         crc.update(message);
         return (int) crc.getValue();
     }
 
     void write(MirrorFrame.Builder frame) throws IOException {
-        byte[] message = frame.build().toByteArray();
-        if (message.length > FrameRules.FRAME_BYTES_MAX) {
+        var message = frame.build();
+        int length = message.getSerializedSize();
+        if (length > FrameRules.FRAME_BYTES_MAX) {
             throw new IOException("a file's path and xattrs exceed " + Bytes.human(FrameRules.FRAME_BYTES_MAX));
         }
-        out.writeInt(message.length);
-        out.writeInt(checksum(message));
-        out.write(message);
-        bytes += HEADER_BYTES + message.length;
+        if (buffer.length < HEADER_BYTES + length) {
+            buffer = new byte[HEADER_BYTES + length];
+        }
+        message.writeTo(CodedOutputStream.newInstance(buffer, HEADER_BYTES, length));
+        ByteBuffer.wrap(buffer).putInt(length).putInt(checksum(ByteBuffer.wrap(buffer, HEADER_BYTES, length)));
+        out.write(buffer, 0, HEADER_BYTES + length);
+        bytes += HEADER_BYTES + length;
     }
 
     /// Writes and flushes.

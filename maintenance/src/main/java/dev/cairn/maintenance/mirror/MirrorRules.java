@@ -1,6 +1,8 @@
 package dev.cairn.maintenance.mirror;
 
+import dev.cairn.proto.MirrorMoment;
 import dev.cairn.proto.MirrorRecord;
+import dev.cairn.proto.MirrorRecordOrBuilder;
 import dev.cairn.proto.MirrorSummary;
 import dev.cairn.proto.SnapshotInfo;
 import java.time.Duration;
@@ -15,6 +17,14 @@ import org.jspecify.annotations.NullMarked;
 public final class MirrorRules {
     /// A mirror holds space at the source, so it cannot put the source's warning off for ever.
     public static final Duration AGE_LIMIT_MAX = Duration.ofDays(62);
+    /// A source has three snapshots for each at most, so a stolen key cannot use up the volume's 256.
+    static final int MIRRORS_MAX = 32;
+    /// A target's other snapshots are for pulls in progress, verifications and restores.
+    static final int KEPT_SNAPSHOTS_MAX = 230;
+    /// Two such lists must fit into a record. More failures suggest an outage, which should not thin the mirror out.
+    static final int SKIPPED_MAX = 500;
+    static final int DAILY_SNAPSHOTS_MAX = 2000;
+    static final Duration RATIONED_EVERY = Duration.ofMinutes(30);
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9][A-Za-z0-9_-]{0,31}");
     private static final String RECORD_PREFIX = "cairn.hide.mirror.";
     private static final long DAY_SECONDS = Duration.ofDays(1).toSeconds();
@@ -50,25 +60,50 @@ public final class MirrorRules {
         return snapshot.matches("mirror-" + name + "-[0-9a-f]{16}");
     }
 
-    static String targetSnapshot(String name, int nr) {
-        return "pulled-" + name + "-" + nr;
+    static String targetSnapshot(String name, int nr, boolean isPartial) {
+        return "pulled-" + name + "-" + nr + (isPartial ? "-partial" : "");
     }
 
     static boolean isTargetSnapshot(String name, String snapshot) {
-        return snapshot.matches("pulled-" + name + "-[0-9]+");
+        return snapshot.matches("pulled-" + name + "-[0-9]+(-partial)?");
+    }
+
+    /// The result is empty if every pull so far has skipped files.
+    static MirrorMoment newestWhole(MirrorRecordOrBuilder record) {
+        return record.getHeld().getSkippedCount() == 0 ? record.getHeld() : record.getWhole();
+    }
+
+    static MirrorRecord.Builder hold(MirrorRecord.Builder record, MirrorMoment moment) {
+        return (moment.getSkippedCount() == 0 ? record.clearWhole() : record.setWhole(newestWhole(record))).setHeld(moment);
+    }
+
+    /// A volume can make half a million snapshots in its life, which a stolen key could use up in days. So pulls are rationed on a day
+    /// with very many snapshots. Hourly ones never notice. This notes the beginning of a new day in the record.
+    static boolean admitPull(MirrorRecord.Builder record, int newestNr, long nowSeconds) {
+        if (record.getDay() != nowSeconds / DAY_SECONDS || record.getDayFirstNr() == 0) {
+            record.setDay(nowSeconds / DAY_SECONDS).setDayFirstNr(newestNr);
+        }
+        long lastSeconds = Math.max(record.getHeld().getCreatedSec(), record.getPending().getCreatedSec());
+        return newestNr - record.getDayFirstNr() < DAILY_SNAPSHOTS_MAX || Math.abs(nowSeconds - lastSeconds) >= RATIONED_EVERY.toSeconds();
+    }
+
+    /// No warning covers the snapshot of a verification, so the mirror cannot keep that for ever.
+    static boolean isPinned(SnapshotInfo snapshot, String verifying, long nowSeconds) {
+        return snapshot.getName().equals(verifying) && nowSeconds - snapshot.getCreatedSeconds() <= AGE_LIMIT_MAX.toSeconds();
     }
 
     /// Snapshots expire by their count, so neither a long outage nor a jump of the clock empties the list.
     ///
     /// @param all the target's snapshots, oldest first
-    static List<String> expired(MirrorRecord record, List<SnapshotInfo> all) {
+    static List<String> expired(MirrorRecord record, MirrorMoment pinned, List<SnapshotInfo> all) {
+        var needed = List.of(record.getHeld().getLocalNr(), newestWhole(record).getLocalNr(), pinned.getLocalNr());
         var expired = new ArrayList<String>();
         var days = new HashSet<Long>();
         int count = 0;
         for (var snapshot : all.reversed()) {
             if (isTargetSnapshot(record.getName(), snapshot.getName())) {
                 boolean isDaily = days.add(snapshot.getCreatedSeconds() / DAY_SECONDS) && days.size() <= record.getKeepDaily();
-                if (++count > record.getKeepLast() && !isDaily && snapshot.getNr() != record.getHeld().getLocalNr()) {
+                if (++count > record.getKeepLast() && !isDaily && !needed.contains(snapshot.getNr())) {
                     expired.add(snapshot.getName());
                 }
             }
@@ -77,11 +112,12 @@ public final class MirrorRules {
     }
 
     public static MirrorSummary summary(MirrorRecord record, long nowSeconds) {
-        var held = record.getHeld();
+        var whole = newestWhole(record);
         return MirrorSummary.newBuilder().setName(record.getName()).setRole(isTarget(record) ? "target" : "source")
-                .setMomentSec(held.getCreatedSec()).setAgeLimitSeconds(record.getWarnAfterSec())
-                .setAgeSeconds(Math.max(0, nowSeconds - (record.hasHeld() ? held.getCreatedSec() : record.getSinceSec())))
-                .setSnapshot(isTarget(record) ? held.getLocalSnapshot() : held.getSnapshot()).build();
+                .setMomentSec(whole.getCreatedSec()).setAgeLimitSeconds(record.getWarnAfterSec())
+                .setAgeSeconds(Math.max(0, nowSeconds - (whole.getCreatedSec() != 0 ? whole.getCreatedSec() : record.getSinceSec())))
+                .setSnapshot(isTarget(record) ? whole.getLocalSnapshot() : record.getHeld().getSnapshot())
+                .setSkippedFiles(record.getHeld().getSkippedCount()).build();
     }
 
     public static boolean isBehind(MirrorSummary mirror) {

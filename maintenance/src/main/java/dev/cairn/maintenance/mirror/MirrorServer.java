@@ -21,8 +21,6 @@ import org.jspecify.annotations.NullMarked;
 /// Serves one connection of a mirror. The mirror can read one directory's snapshots, and roll the snapshots that its token owns.
 @NullMarked
 public final class MirrorServer {
-    /// Each has two snapshots at most, so a stolen key cannot use up those of the volume.
-    private static final int MIRRORS_MAX = 8;
     private final MirrorVolume volume;
     private final String path;
     private final FrameReader in;
@@ -44,11 +42,12 @@ public final class MirrorServer {
         out.send(MirrorFrame.newBuilder().setHello(MirrorFrame.Hello.newBuilder().setProtocol(FrameRules.PROTOCOL)
                 .setFsid(volume.fsid()).setServed(TreePaths.bytes(served)).setPath(TreePaths.bytes(path))));
         try {
-            var begin = in.expect(MirrorFrame.BodyCase.BEGIN).getBegin();
+            var first = in.expect(MirrorFrame.BodyCase.BEGIN);
+            var begin = first.getBegin();
             if (begin.hasVerify()) {
                 verify(begin);
             } else {
-                pull(begin);
+                pull(begin, first.getVerifying());
             }
             out.sendEnd();
             return true;
@@ -66,8 +65,8 @@ public final class MirrorServer {
             throw new IOException("another mirror has the name %s: choose another --name, or run 'cairn mirror forget %s DIR' there"
                     .formatted(begin.getName(), begin.getName()));
         }
-        if (known.isEmpty() && all.size() >= MIRRORS_MAX) {
-            throw new IOException("the volume has " + MIRRORS_MAX + " mirrors: end one with 'cairn mirror forget NAME DIR' there");
+        if (known.isEmpty() && all.size() >= MirrorRules.MIRRORS_MAX) {
+            throw new IOException("the volume has " + all.size() + " mirrors: end one with 'cairn mirror forget NAME DIR' there");
         }
         return known.map(MirrorRecord::toBuilder).orElseGet(() ->
                 MirrorRecord.newBuilder().setName(begin.getName()).setTokenSha256(token).setSinceSec(Instant.now().getEpochSecond()));
@@ -79,51 +78,69 @@ public final class MirrorServer {
                 && moment.getSnapshot().equals(begin.getBase()) && TreePaths.text(record.getPath()).equals(path)).findFirst();
     }
 
-    private void pull(MirrorFrame.Begin begin) throws IOException {
+    private void pull(MirrorFrame.Begin begin, String verifying) throws IOException {
         var record = recordOf(begin);
         var held = baseOf(record, begin);
         if (held.isEmpty() && !begin.getBase().isEmpty() && !begin.getResync()) {
             throw new IOException("the volume does not know the mirror's last pull: one side has gone back to another history, or "
                     + "the mirror was forgotten. The mirror may have the newer files; --resync makes it equal to the source");
         }
-        held.ifPresentOrElse(record::setHeld, record::clearHeld);
+        if (!MirrorRules.admitPull(record, volume.newestSnapshotNr(), Instant.now().getEpochSecond())) {
+            throw new IOException("the volume has made %d snapshots today: wait %d minutes between pulls"
+                    .formatted(MirrorRules.DAILY_SNAPSHOTS_MAX, MirrorRules.RATIONED_EVERY.toMinutes()));
+        }
+        held.ifPresentOrElse(moment -> MirrorRules.hold(record, moment), () -> record.clearHeld().clearWhole());
         // The record comes first, so that no snapshot is ever without one.
         var name = MirrorRules.sourceSnapshot(begin.getName(), ThreadLocalRandom.current().nextLong());
         volume.save(record.setWarnAfterSec(begin.getWarnAfterSec()).setPath(TreePaths.bytes(path))
                 .setPending(MirrorMoment.newBuilder().setSnapshot(name).setCreatedSec(Instant.now().getEpochSecond())).build());
-        volume.deleteSourceSnapshots(begin.getName(), record.getHeld().getSnapshot());
+        volume.deleteSourceSnapshots(begin.getName(), snapshot -> snapshot.getName().equals(record.getHeld().getSnapshot())
+                || MirrorRules.isPinned(snapshot, verifying, Instant.now().getEpochSecond()));
         var baseInfo = begin.getListAll() ? null : volume.snapshot(record.getHeld().getSnapshot());
+        var offer = MirrorFrame.Offer.newBuilder().setSnapshot(name);
         try (var now = new SnapshotTree(volume, volume.createSnapshot(name), path);
-             var base = baseInfo == null ? null : new SnapshotTree(volume, baseInfo, path);
-             var changes = new ChangeSender(now, out)) {
+             var base = baseInfo == null ? null : new SnapshotTree(volume, baseInfo, path)) {
+            ChunkServer.skipUnreadable(now, begin.getSkippableList(), offer);
+            if (offer.getSkippedCount() > 0) {
+                update(begin, name, known -> known.setPending(known.getPending().toBuilder().addAllSkipped(offer.getSkippedList())));
+            }
             var comparable = base != null && base.ino() == now.ino() ? base : null;
-            out.send(MirrorFrame.newBuilder().setOffer(MirrorFrame.Offer.newBuilder().setSnapshot(name)
-                    .setListsAll(comparable == null).setCaveat(now.info.getCaveat())));
-            if (comparable == null) {
-                changes.sendAll();
-            } else {
-                changes.sendSince(comparable, volume);
+            out.send(MirrorFrame.newBuilder().setOffer(offer.setListsAll(comparable == null).setCaveat(now.info.getCaveat())));
+            try (var changes = new ChangeSender(now, begin.getLackingList(), offer.getSkippedList(), out)) {
+                if (comparable == null) {
+                    changes.sendAll();
+                } else {
+                    changes.sendSince(comparable, volume);
+                }
             }
             out.sendEnd();
             ChunkServer.serve(now, in, out);
         }
-        in.expect(MirrorFrame.BodyCase.DONE);
-        confirm(recordOf(begin), name);
+        confirm(begin, name, record.getHeld().getSnapshot());
     }
 
-    /// A later connection may have taken over meanwhile.
-    private void confirm(MirrorRecord.Builder record, String snapshot) throws IOException {
-        if (record.getPending().getSnapshot().equals(snapshot)) {
-            var former = record.getHeld().getSnapshot();
-            volume.save(record.setHeld(record.getPending()).clearPending().build());
-            if (volume.snapshot(former) != null) {
-                volume.deleteSnapshot(former);
-            }
+    private void confirm(MirrorFrame.Begin begin, String snapshot, String former) throws IOException {
+        var verifying = in.expect(MirrorFrame.BodyCase.DONE).getVerifying();
+        if (update(begin, snapshot, record -> MirrorRules.hold(record, record.getPending()).clearPending())
+                && !former.equals(verifying) && volume.snapshot(former) != null) {
+            volume.deleteSnapshot(former);
         }
     }
 
+    /// Returns false if a later connection has taken over meanwhile.
+    private boolean update(MirrorFrame.Begin begin, String pending, UnaryOperator<MirrorRecord.Builder> change) throws IOException {
+        var record = recordOf(begin);
+        boolean isCurrent = record.getPending().getSnapshot().equals(pending);
+        if (isCurrent) {
+            volume.save(change.apply(record).build());
+        }
+        return isCurrent;
+    }
+
     private void verify(MirrorFrame.Begin begin) throws IOException {
-        var info = baseOf(recordOf(begin), begin).isEmpty() ? null : volume.snapshot(begin.getBase());
+        boolean isOwn = TreePaths.text(recordOf(begin).getPath()).equals(path)
+                && MirrorRules.isSourceSnapshot(begin.getName(), begin.getBase());
+        var info = isOwn ? volume.snapshot(begin.getBase()) : null;
         if (info == null) {
             throw new IOException("the snapshot of the last pull is gone: pull, and verify again");
         }

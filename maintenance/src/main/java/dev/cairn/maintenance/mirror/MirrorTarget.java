@@ -43,7 +43,8 @@ public final class MirrorTarget implements AutoCloseable {
     final StagingArea staging;
     private MirrorRecord record;
 
-    private MirrorTarget(MirrorVolume volume, String path) throws IOException {
+    /// Takes no lock, and has no record before [#load].
+    MirrorTarget(MirrorVolume volume, String path) throws IOException {
         this.volume = volume;
         this.path = path;
         try (var root = HeldFile.open(volume.root); var tree = new ConfinedTree(root)) {
@@ -66,7 +67,7 @@ public final class MirrorTarget implements AutoCloseable {
         }
     }
 
-    private void load() throws IOException {
+    void load() throws IOException {
         record = volume.records().stream().filter(known -> known.getDir() == top.status().ino()).findFirst().orElse(record);
     }
 
@@ -83,11 +84,14 @@ public final class MirrorTarget implements AutoCloseable {
             return;
         }
         try (var target = new MirrorTarget(volume, path)) {
-            boolean isBusy = !target.staging.tryLock();
+            boolean isBusy = target.staging.isLocked();
             target.load();
             summary.setPath(volume.root.resolve(FileNames.path(path)).toString()).setState(isBusy ? "busy" : target.state());
             if (target.heldSnapshot() == null) {
                 summary.clearSnapshot();
+            }
+            if (summary.getSkippedFiles() > 0) {
+                summary.setSkippedList(target.staging.skipped().toString());
             }
             if (!isBusy && Files.exists(target.staging.failure())) {
                 summary.setFailure(new String(Files.readAllBytes(target.staging.failure()), UTF_8));
@@ -98,7 +102,7 @@ public final class MirrorTarget implements AutoCloseable {
     private String state() throws IOException {
         return switch (record.getPhase()) {
             case PROMOTED -> "promoted";
-            case IDLE -> foreignChange(_ -> false) != null ? "changed" : Files.exists(staging.plan()) ? "interrupted" : "idle";
+            case IDLE -> changeWhileIdle() != null ? "changed" : Files.exists(staging.plan()) ? "interrupted" : "idle";
             default -> "interrupted";
         };
     }
@@ -177,8 +181,14 @@ public final class MirrorTarget implements AutoCloseable {
                 found.getLast().getWhat().name().toLowerCase(Locale.ROOT));
     }
 
+    /// Needs no lock, because a pull changes the record before it changes the directory.
+    private @Nullable String changeWhileIdle() throws IOException {
+        var change = record.getPhase() == MirrorRecord.Phase.IDLE ? foreignChange(_ -> false) : null;
+        return change != null && volume.records().contains(record) ? change : null;
+    }
+
     void requireUnchanged(String remedy) throws IOException {
-        refuse(foreignChange(_ -> false), remedy);
+        refuse(changeWhileIdle(), remedy);
     }
 
     private void refuse(@Nullable String change, String remedy) throws IOException {
@@ -212,8 +222,8 @@ public final class MirrorTarget implements AutoCloseable {
             snapshot = volume.createSnapshot(record.getPending().getLocalSnapshot());
         }
         observer.progress(PullObserver.Step.RECORDING, 0, 0);
-        save(record.toBuilder().setPhase(MirrorRecord.Phase.IDLE).clearPending()
-                .setHeld(record.getPending().toBuilder().setLocalNr(snapshot.getNr())));
+        save(MirrorRules.hold(record.toBuilder(), record.getPending().toBuilder().setLocalNr(snapshot.getNr()).build())
+                .setPhase(MirrorRecord.Phase.IDLE).clearPending());
         staging.clear();
     }
 

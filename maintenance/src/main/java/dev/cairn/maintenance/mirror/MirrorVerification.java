@@ -5,7 +5,6 @@ import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.maintenance.compare.TreeScan;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.MirrorMoment;
-import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.ScannedFile;
 import dev.cairn.proto.TreesCompared;
 import java.io.IOException;
@@ -13,25 +12,47 @@ import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
 /// Compares the two snapshots of the last pull. It uses neither the diff nor a recorded checksum, and only digests travel.
+/// That takes days on an archive, so pulls go on meanwhile.
 @NullMarked
 public final class MirrorVerification {
+    public interface Dialer {
+        SourceLink connect(SourceAddress source) throws IOException;
+    }
+
     private MirrorVerification() {}
 
+    /// @param path of the mirror, from the volume's root
     /// @param below a directory of the mirror, or empty for all of it
-    public static TreesCompared run(MirrorTarget target, String below, boolean recalls, SourceLink.Dialer dialer, Comparison comparison)
+    public static TreesCompared run(MirrorVolume volume, String path, String below, boolean recalls, Dialer dialer, Comparison comparison)
+            throws IOException {
+        try (var target = new MirrorTarget(volume, path)) {
+            target.load();
+            while (true) {
+                // A pull records its moment before it looks for a pin. So either it sees this pin, or the record has changed by now.
+                var moment = target.record().getHeld();
+                try (var _ = target.staging.pin(moment)) {
+                    target.load();
+                    if (moment.equals(target.record().getHeld())) {
+                        return compare(target, below, recalls, dialer, comparison);
+                    }
+                }
+            }
+        }
+    }
+
+    private static TreesCompared compare(MirrorTarget target, String below, boolean recalls, Dialer dialer, Comparison comparison)
             throws IOException {
         var record = target.record();
         var snapshot = target.heldSnapshot();
         if (snapshot == null) {
             throw new IOException("the mirror has no snapshot of a finished pull: pull, and verify again");
         }
-        if (record.getPhase() == MirrorRecord.Phase.IDLE) {
-            target.requireUnchanged("a pull with --resync takes them back");
-        }
-        try (var link = dialer.connect(); var tree = target.in(snapshot, below);
+        target.requireUnchanged("a pull with --resync takes them back");
+        var source = SourceAddress.parse(record.getSource());
+        try (var link = dialer.connect(source); var tree = target.in(snapshot, below);
              var scan = new TreeScan(tree.top, recalls, TreeScan.JOBS_DEFAULT)) {
             var in = new FrameReader(link.input());
-            SourceAddress.parse(record.getSource()).greet(in, target, false);
+            source.greet(in, target, false);
             new FrameWriter(link.output()).send(MirrorFrame.newBuilder().setBegin(MirrorFrame.Begin.newBuilder().setName(record.getName())
                     .setToken(target.staging.token()).setBase(record.getHeld().getSnapshot()).setWarnAfterSec(record.getWarnAfterSec())
                     .setVerify(MirrorFrame.Verify.newBuilder().setBelow(TreePaths.bytes(below)).setRecall(recalls))));

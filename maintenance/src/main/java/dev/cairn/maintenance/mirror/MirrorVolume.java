@@ -24,6 +24,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Predicate;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
@@ -98,6 +99,10 @@ public final class MirrorVolume implements AutoCloseable {
         forEachPage(live, AdminRequest.newBuilder().setGetSnapshots(GetSnapshots.getDefaultInstance()),
                 page -> all.addAll(page.getSnapshots().getSnapshotsList()));
         return all;
+    }
+
+    int newestSnapshotNr() throws IOException {
+        return snapshots().stream().mapToInt(SnapshotInfo::getNr).max().orElse(0);
     }
 
     @Nullable SnapshotInfo snapshot(String name) throws IOException {
@@ -182,9 +187,9 @@ public final class MirrorVolume implements AutoCloseable {
         sync();
     }
 
-    void deleteSourceSnapshots(String name, String kept) throws IOException {
+    void deleteSourceSnapshots(String name, Predicate<SnapshotInfo> isKept) throws IOException {
         for (var snapshot : snapshots()) {
-            if (MirrorRules.isSourceSnapshot(name, snapshot.getName()) && !snapshot.getName().equals(kept)) {
+            if (MirrorRules.isSourceSnapshot(name, snapshot.getName()) && !isKept.test(snapshot)) {
                 deleteSnapshot(snapshot.getName());
             }
         }
@@ -199,7 +204,7 @@ public final class MirrorVolume implements AutoCloseable {
                 write(record, null);
             }
         } else {
-            deleteSourceSnapshots(record.getName(), "");
+            deleteSourceSnapshots(record.getName(), _ -> false);
             write(record, null);
         }
     }

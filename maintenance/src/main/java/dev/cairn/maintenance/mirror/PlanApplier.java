@@ -11,6 +11,7 @@ import dev.cairn.maintenance.compare.ExtentMap;
 import dev.cairn.maintenance.compare.FileHandle;
 import dev.cairn.maintenance.compare.Metadata;
 import dev.cairn.maintenance.compare.TreePaths;
+import dev.cairn.proto.FileMetadata;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
 import java.io.IOException;
@@ -119,9 +120,10 @@ final class PlanApplier implements AutoCloseable {
         switch (entry.getOrigin()) {
             case MOVED -> requireDone(TreeCalls.rename(target.staging.moving(entry.getMove()), tree.locate(path), false), path);
             case NEW -> requireDone(switch (type) {
-                case HeldFile.REGULAR -> TreeCalls.rename(target.staging.staged(entry), tree.locate(path), false);
+                case HeldFile.REGULAR -> wanted.getSize() == 0 ? make(wanted, path)
+                        : TreeCalls.rename(target.staging.staged(entry), tree.locate(path), false);
                 case HeldFile.SYMLINK -> TreeCalls.symlink(wanted.getTarget().toByteArray(), FileNames.bytes(tree.locate(path)));
-                default -> TreeCalls.make(FileNames.bytes(tree.locate(path)), wanted.getMode(), wanted.getRdev());
+                default -> make(wanted, path);
             }, path);
             case KEPT -> {
                 if (target.record().getListsAll()) {
@@ -130,6 +132,10 @@ final class PlanApplier implements AutoCloseable {
             }
             case LINKED, UNRECOGNIZED -> { }
         }
+    }
+
+    private int make(FileMetadata wanted, String path) throws IOException {
+        return TreeCalls.make(FileNames.bytes(tree.locate(path)), wanted.getMode(), wanted.getRdev());
     }
 
     /// A former source has projects, whose borders would refuse renames and links.

@@ -11,6 +11,7 @@ import dev.cairn.proto.SetRetention;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
+import java.time.Instant;
 import java.util.List;
 import java.util.function.Consumer;
 import org.jspecify.annotations.NullMarked;
@@ -22,16 +23,29 @@ public final class Promotion {
     private final MirrorTarget target;
     private final MirrorVolume volume;
     private final @Nullable String chosen;
+    private final boolean acceptsPartial;
 
     /// @param chosen the snapshot to go back to, or null for the newest moment
-    public Promotion(MirrorTarget target, @Nullable String chosen) {
+    public Promotion(MirrorTarget target, @Nullable String chosen, boolean acceptsPartial) {
         this.target = target;
         this.chosen = chosen;
+        this.acceptsPartial = acceptsPartial;
         volume = target.volume;
     }
 
     /// Returns the moment that the directory will have, and changes nothing.
     public MirrorMoment check() throws IOException {
+        var moment = moment();
+        if (moment.getSkippedCount() > 0 && !acceptsPartial) {
+            var whole = MirrorRules.newestWhole(target.record());
+            throw new IOException("%s lacks files that the source could not read: --partial accepts that%s"
+                    .formatted(moment.getLocalSnapshot(), whole.getCreatedSec() == 0 ? "" : ", and --snapshot " + whole.getLocalSnapshot()
+                            + " takes the whole moment of " + Instant.ofEpochSecond(whole.getCreatedSec())));
+        }
+        return moment;
+    }
+
+    private MirrorMoment moment() throws IOException {
         var record = target.record();
         if (record.getPhase() == MirrorRecord.Phase.PROMOTED) {
             throw new IOException("this mirror has been promoted already");
@@ -45,9 +59,7 @@ public final class Promotion {
         if (!record.hasHeld()) {
             throw new IOException("no pull of this mirror has finished, so it has no whole moment");
         }
-        if (record.getPhase() == MirrorRecord.Phase.IDLE) {
-            target.requireUnchanged(remedy());
-        }
+        target.requireUnchanged(remedy());
         return record.getHeld();
     }
 

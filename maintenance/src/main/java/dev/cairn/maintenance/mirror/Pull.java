@@ -9,14 +9,16 @@ import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.MirrorMoment;
 import dev.cairn.proto.MirrorPulled;
 import dev.cairn.proto.MirrorRecord;
-import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.UnreadableFile;
 import dev.cairn.text.Reason;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
@@ -25,17 +27,20 @@ import org.jspecify.annotations.Nullable;
 public final class Pull {
     private static final MirrorRecord DEFAULTS =
             MirrorRecord.newBuilder().setWarnAfterSec(Duration.ofDays(1).toSeconds()).setKeepLast(24).setKeepDaily(30).build();
+    /// A pull that meets unreadable files begins again without them. A tier that comes and goes must not keep it busy for ever.
+    private static final int ATTEMPTS_MAX = 3;
     private static final String RESYNC = "--resync keeps the present files in a snapshot, and makes the directory equal to the source";
 
     /// What is null stays as the mirror has recorded it. So a pull by hand expires nothing that the timer's pulls keep.
-    public record Options(SourceAddress source, @Nullable String name, boolean resync, @Nullable Duration warnAfter,
-            @Nullable Integer keepLast, @Nullable Integer keepDaily) {}
+    public record Options(SourceAddress source, @Nullable String name, boolean resync, boolean skipsUnreadable,
+            @Nullable Duration warnAfter, @Nullable Integer keepLast, @Nullable Integer keepDaily) {}
 
     private final MirrorTarget target;
     private final MirrorVolume volume;
     private final Options options;
     private final PullObserver observer;
     private final MirrorPulled.Builder result = MirrorPulled.newBuilder();
+    private List<UnreadableFile> skippable = List.of();
 
     public Pull(MirrorTarget target, Options options, PullObserver observer) {
         this.target = target;
@@ -53,8 +58,15 @@ public final class Pull {
             target.applyPlan(observer, RESYNC);
         }
         requireKnownContents();
-        try (var link = dialer.connect()) {
-            pull(link);
+        skippable = options.skipsUnreadable ? target.record().getHeld().getSkippedList() : List.of();
+        boolean isDone = false;
+        for (int attempt = 1; !isDone; attempt++) {
+            try (var link = dialer.connect()) {
+                var in = new FrameReader(link.input());
+                var out = new FrameWriter(link.output());
+                isDone = pull(link, in, out, options.skipsUnreadable && attempt < ATTEMPTS_MAX);
+                result.setReceivedBytes(result.getReceivedBytes() + in.bytes()).setSentBytes(result.getSentBytes() + out.bytes());
+            }
         }
         expire();
         return result.setName(target.record().getName()).setSnapshot(target.record().getHeld().getLocalSnapshot()).build();
@@ -82,9 +94,8 @@ public final class Pull {
         target.requireUnchanged(RESYNC);
     }
 
-    private void pull(SourceLink link) throws IOException {
-        var in = new FrameReader(link.input());
-        var out = new FrameWriter(link.output());
+    /// Returns false if it has met more files to skip.
+    private boolean pull(SourceLink link, FrameReader in, FrameWriter out, boolean maySkipMore) throws IOException {
         var hello = options.source.greet(in, target, options.resync || !target.record().hasHeld());
         var token = target.staging.token();
         register();
@@ -93,25 +104,44 @@ public final class Pull {
         var moment = MirrorMoment.newBuilder().setCreatedSec(Instant.now().getEpochSecond());
         out.send(MirrorFrame.newBuilder().setBegin(MirrorFrame.Begin.newBuilder().setName(record.getName()).setToken(token)
                 .setBase(record.getHeld().getSnapshot()).setListAll(!trustsDirectory).setResync(options.resync)
-                .setWarnAfterSec(record.getWarnAfterSec())));
+                .setWarnAfterSec(record.getWarnAfterSec()).addAllLacking(record.getHeld().getSkippedList()).addAllSkippable(skippable))
+                .setVerifying(target.staging.pinned().getSnapshot()));
         var offer = in.expect(MirrorFrame.BodyCase.OFFER).getOffer();
         FrameRules.require(trustsDirectory || offer.getListsAll(), "it has only changes, and the mirror has no base");
+        FrameRules.require(skippable.containsAll(offer.getSkippedList()), "it skips a file unasked");
         explain(offer);
         var plan = receivePlan(in, offer.getListsAll());
-        result.setContentBytes(new ContentFetcher(target, in, observer).fetch(link, out, plan.dataBytes()));
-
+        var fetcher = new ContentFetcher(target, in, observer);
+        result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, plan.dataBytes()));
+        var unreadable = fetcher.unreadable(maySkipMore ? MirrorRules.SKIPPED_MAX - offer.getSkippedCount() : 0);
+        if (!unreadable.isEmpty()) {
+            skippable = Stream.concat(offer.getSkippedList().stream(), unreadable.stream()).toList();
+            return false;
+        }
         requireKnownContents();
         if (!trustsDirectory && !target.isEmpty()) {
             var saved = volume.createSnapshot("before-resync-" + record.getName() + "-" + nextSnapshotNr());
             observer.note("snapshot " + saved.getName() + " has the directory's former files, until you delete it");
         }
-        moment.setSnapshot(offer.getSnapshot()).setTop(MetadataWriter.accessOf(plan.top()))
-                .setLocalSnapshot(MirrorRules.targetSnapshot(record.getName(), nextSnapshotNr()));
+        listSkipped(offer);
+        moment.setSnapshot(offer.getSnapshot()).setTop(MetadataWriter.accessOf(plan.top())).addAllSkipped(offer.getSkippedList())
+                .setLocalSnapshot(MirrorRules.targetSnapshot(record.getName(), nextSnapshotNr(), offer.getSkippedCount() > 0));
         target.save(record.toBuilder().setPhase(MirrorRecord.Phase.DETACHING).setPending(moment).setListsAll(offer.getListsAll())
                 .setSource(options.source.toString()).setSourceFsid(hello.getFsid()).setPath(hello.getPath()));
         target.applyPlan(observer, RESYNC);
         confirm(in, out);
-        result.setComparedAll(offer.getListsAll()).setReceivedBytes(in.bytes()).setSentBytes(out.bytes());
+        result.setComparedAll(offer.getListsAll()).setSkippedFiles(offer.getSkippedCount());
+        return true;
+    }
+
+    private void listSkipped(MirrorFrame.Offer offer) throws IOException {
+        var paths = offer.getSkippedPathsList().stream().map(FrameRules::printable).toList();
+        paths.forEach(path -> observer.note("the new moment lacks " + path + ", which the source cannot read"));
+        if (paths.isEmpty()) {
+            Files.deleteIfExists(target.staging.skipped());
+        } else {
+            Files.write(target.staging.skipped(), paths);
+        }
     }
 
     private MirrorRecord.Builder withOptions() {
@@ -136,7 +166,7 @@ public final class Pull {
             }
             record.setName(options.name);
         }
-        requireSeparate(record.getName());
+        requireSeparate(record.getName(), record.getKeepLast() + record.getKeepDaily());
         // A rename cannot cross the border of a project.
         try (var staging = HeldFile.open(target.staging.dir)) {
             target.setProject(staging.status().ino(), target.project());
@@ -144,7 +174,8 @@ public final class Pull {
         target.save(target.isApplying() ? record.setPhase(MirrorRecord.Phase.ABANDONED) : record);
     }
 
-    private void requireSeparate(String name) throws IOException {
+    private void requireSeparate(String name, int keptSnapshots) throws IOException {
+        int available = MirrorRules.KEPT_SNAPSHOTS_MAX;
         for (var other : volume.records()) {
             if (!MirrorRules.isTarget(other) || other.getDir() == target.record().getDir()) {
                 continue;
@@ -156,6 +187,12 @@ public final class Pull {
             if (other.getName().equals(name)) {
                 throw new IOException("this volume has a mirror named " + name + " already: choose another --name");
             }
+            available -= path == null ? 0 : other.getKeepLast() + other.getKeepDaily();
+        }
+        // Otherwise all mirrors of the volume would stop some weeks later.
+        if (keptSnapshots > available) {
+            throw new IOException("the volume's other mirrors leave %d snapshots, and this one keeps %d: lower --keep-last or --keep-daily"
+                    .formatted(available, keptSnapshots));
         }
     }
 
@@ -170,7 +207,7 @@ public final class Pull {
 
     private PlanReceiver receivePlan(FrameReader in, boolean listsAll) throws IOException {
         try (var file = Files.newOutputStream(target.staging.plan())) {
-            var receiver = new PlanReceiver(target, in, new FrameWriter(file), result);
+            var receiver = new PlanReceiver(target, in, new FrameWriter(file), result.clearCreated().clearMoved().clearRemoved());
             receiver.receive(listsAll, observer);
             return receiver;
         } catch (IOException e) {
@@ -184,13 +221,13 @@ public final class Pull {
     }
 
     private int nextSnapshotNr() throws IOException {
-        return volume.snapshots().stream().mapToInt(SnapshotInfo::getNr).reduce(target.record().getHeld().getLocalNr(), Math::max) + 1;
+        return Math.max(volume.newestSnapshotNr(), target.record().getHeld().getLocalNr()) + 1;
     }
 
     private void confirm(FrameReader in, FrameWriter out) {
         observer.progress(PullObserver.Step.CONFIRMING, 0, 0);
         try {
-            out.send(MirrorFrame.newBuilder().setDone(true));
+            out.send(MirrorFrame.newBuilder().setDone(true).setVerifying(target.staging.pinned().getSnapshot()));
             in.expect(MirrorFrame.BodyCase.END);
         } catch (IOException e) {
             observer.note("the pull is complete, but the source will hear of that only with the next one: " + Reason.of(e));
@@ -198,7 +235,7 @@ public final class Pull {
     }
 
     private void expire() throws IOException {
-        for (var name : MirrorRules.expired(withOptions().build(), volume.snapshots())) {
+        for (var name : MirrorRules.expired(withOptions().build(), target.staging.pinned(), volume.snapshots())) {
             volume.deleteSnapshot(name);
         }
     }

@@ -19,8 +19,10 @@ final class SnapshotTree implements AutoCloseable {
     final String path;
     final HeldFile top;
     final FileHandle view;
+    private final MirrorVolume volume;
 
     SnapshotTree(MirrorVolume volume, SnapshotInfo info, String path) throws IOException {
+        this.volume = volume;
         this.info = info;
         this.path = path;
         try (var root = HeldFile.open(volume.snapshotsDirectory().resolve(info.getName())); var tree = new ConfinedTree(root)) {
@@ -31,6 +33,13 @@ final class SnapshotTree implements AutoCloseable {
 
     long ino() {
         return SnapshotNodes.ino(top.status().ino());
+    }
+
+    /// All files of a deleted snapshot look unreadable, and nobody should be told to delete them for that.
+    void requireExists() throws IOException {
+        if (volume.snapshot(info.getName()) == null) {
+            throw new IOException("snapshot " + info.getName() + " was deleted during the pull: pull again");
+        }
     }
 
     /// Turns a path from the volume's root into one of this tree. Null if it is not in the tree.

@@ -10,6 +10,7 @@ import dev.cairn.maintenance.compare.FileHandle;
 import dev.cairn.maintenance.compare.SpillMap;
 import dev.cairn.maintenance.compare.TreeWalk;
 import dev.cairn.proto.MirrorEntry;
+import dev.cairn.proto.MirrorMoment;
 import dev.cairn.transaction.Tx;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -21,7 +22,9 @@ import org.jspecify.annotations.NullMarked;
 
 /// A mirror's private directory on the target's volume, `.cairn/mirrors/INODE`.
 ///
-///     token                     the secret that owns the mirror's snapshots at the source; its lock admits one command
+///     token                     the secret that owns the mirror's snapshots at the source; its lock admits one writer
+///     verifying                 while it is locked, the MirrorMoment that a verification reads
+///     skipped                   the paths that the last pull has left out as unreadable
 ///     failure                   why the last pull failed
 ///     plan                      the frames of the present pull
 ///     staged/GROUP/INO.VERSION  contents; each block that is no hole is right for that version of the source's inode
@@ -32,6 +35,8 @@ final class StagingArea implements AutoCloseable {
     /// Patches and the next plan need some room, so contents never take the last of it.
     static final long RESERVE_BYTES = 16 << 20;
     private static final int TOKEN_BYTES = 32;
+    /// Other commands try the locks, and the kernel reports a close late.
+    private static final Poll LOCKING = new Poll(Duration.ofSeconds(2), Duration.ofMillis(50));
     private static final String STALE = "stale";
     final Path dir;
     private final FileHandle lock;
@@ -42,14 +47,37 @@ final class StagingArea implements AutoCloseable {
         lock = new FileHandle(dir.resolve("token"), Libc.O_RDWR | HeldFile.O_CREAT);
     }
 
-    boolean tryLock() throws IOException {
-        return lock.tryLock();
+    boolean isLocked() throws IOException {
+        return lock.isLocked();
     }
 
-    /// Waits a moment, because `status` tries the lock, and because the kernel reports a close late.
     void lock() throws IOException {
-        if (!new Poll(Duration.ofSeconds(2), Duration.ofMillis(50)).until(this::tryLock)) {
-            throw new IOException("another pull, verification or promotion of this mirror is running: wait for it, or stop it");
+        if (!LOCKING.until(lock::tryLock)) {
+            throw new IOException("another pull or promotion of this mirror is running: wait for it, or stop it");
+        }
+    }
+
+    /// Pulls keep the moment's snapshots on both sides until the result is closed.
+    FileHandle pin(MirrorMoment moment) throws IOException {
+        var file = dir.resolve("verifying");
+        var pin = new FileHandle(file, Libc.O_RDWR | HeldFile.O_CREAT);
+        try {
+            if (!LOCKING.until(pin::tryLock)) {
+                throw new IOException("another verification of this mirror is running: wait for it, or stop it");
+            }
+            Files.write(file, moment.toBuilder().clearTop().clearSkipped().build().toByteArray());
+            return pin;
+        } catch (IOException e) {
+            pin.close();
+            throw e;
+        }
+    }
+
+    /// The result is empty if no verification runs.
+    MirrorMoment pinned() throws IOException {
+        var file = dir.resolve("verifying");
+        try (var pin = Files.notExists(file) ? null : new FileHandle(file, Libc.O_RDWR)) {
+            return pin != null && pin.isLocked() ? MirrorMoment.parseFrom(Files.readAllBytes(file)) : MirrorMoment.getDefaultInstance();
         }
     }
 
@@ -65,6 +93,10 @@ final class StagingArea implements AutoCloseable {
 
     Path failure() {
         return dir.resolve("failure");
+    }
+
+    Path skipped() {
+        return dir.resolve("skipped");
     }
 
     Path plan() {

@@ -32,7 +32,8 @@ class FrameReaderTest {
             .map(MirrorFrame.Builder::build).toList();
 
     private static byte[] framed(byte[] message) {
-        return ByteBuffer.allocate(8 + message.length).putInt(message.length).putInt(FrameWriter.checksum(message)).put(message).array();
+        return ByteBuffer.allocate(8 + message.length).putInt(message.length)
+                .putInt(FrameWriter.checksum(ByteBuffer.wrap(message))).put(message).array();
     }
 
     private static Optional<MirrorFrame> read(byte[] stream, MirrorFrame.BodyCase kind) {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.proto.MirrorMoment;
 import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.SnapshotInfo;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -19,7 +20,27 @@ class MirrorRulesTest {
         }
         var record = MirrorRecord.newBuilder().setName("far").setHeld(MirrorMoment.newBuilder().setLocalNr(2))
                 .setKeepLast(2).setKeepDaily(2).build();
-        assertThat(MirrorRules.expired(record, all))
+        assertThat(MirrorRules.expired(record, MirrorMoment.getDefaultInstance(), all))
                 .containsExactly("pulled-far-7", "pulled-far-5", "pulled-far-4", "pulled-far-3", "pulled-far-1");
+    }
+
+    @Test
+    void pulls_without_a_pause_do_not_use_up_the_sources_snapshot_numbers() {
+        var record = MirrorRecord.newBuilder();
+        int nr = 0;
+        for (long seconds = 0; seconds < Duration.ofDays(2).toSeconds(); seconds += 2) {
+            if (MirrorRules.admitPull(record, nr, seconds)) {
+                record.getPendingBuilder().setCreatedSec(seconds);
+                nr++;
+            }
+        }
+        assertThat(nr).isBetween(2 * 2040, 2 * 2048);
+    }
+
+    @Test
+    void a_verification_cannot_hold_the_sources_space_for_ever() {
+        var snapshot = SnapshotInfo.newBuilder().setName("read").build();
+        assertThat(MirrorRules.isPinned(snapshot, "read", Duration.ofDays(62).toSeconds())).isTrue();
+        assertThat(MirrorRules.isPinned(snapshot, "read", Duration.ofDays(63).toSeconds())).isFalse();
     }
 }

@@ -41,7 +41,8 @@ public final class CommittedMirrors {
     public static List<Condition> conditions(List<MirrorSummary> mirrors) {
         return mirrors.stream().filter(MirrorRules::isBehind).map(mirror -> new Condition(Condition.Name.MIRROR_BEHIND,
                 "mirror %s %s this volume %s".formatted(mirror.getName(), mirror.getRole().equals("source") ? "of" : "on",
-                        mirror.getMomentSec() == 0 ? "has not finished its first pull"
+                        mirror.getSkippedFiles() > 0 ? "lacks files that the source cannot read"
+                                : mirror.getMomentSec() == 0 ? "has not finished its first pull"
                                 : "has no changes since " + Instant.ofEpochSecond(mirror.getMomentSec())))).toList();
     }
 }

@@ -42,9 +42,6 @@ final class CompareCommand extends ComparingCommand {
         }
         try (var sourceTop = open(source); var copyTop = open(copy);
              var left = new TreeScan(sourceTop, recalls, jobs); var right = new TreeScan(copyTop, recalls, jobs)) {
-            if (sourceTop.status().device() == copyTop.status().device() && sourceTop.status().ino() != copyTop.status().ino()) {
-                progress().warn("both trees are on one file system");
-            }
             return progress().during(() -> "comparing: %d names, %s".formatted(comparison.names(), Bytes.human(left.readBytes())),
                     () -> comparison.run(left, right));
         }

@@ -47,6 +47,9 @@ abstract class ComparingCommand extends VolumeCommand.Printing {
         }
         show("source", result.getSource());
         show("copy", result.getCopy());
+        if (result.getSameFileSystem()) {
+            print("note       both trees are on one file system, so erasing that would erase both");
+        }
         if (result.getUnverified() + result.getDifferences() > 0) {
             print("%-10s differences: %d, unverified: %d", result.getResult(), result.getDifferences(), result.getUnverified());
         } else {

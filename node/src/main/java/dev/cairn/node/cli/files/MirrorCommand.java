@@ -12,8 +12,6 @@ import dev.cairn.maintenance.mirror.MirrorVerification;
 import dev.cairn.maintenance.mirror.MirrorVolume;
 import dev.cairn.maintenance.mirror.Promotion;
 import dev.cairn.maintenance.mirror.PullObserver;
-import dev.cairn.maintenance.mirror.SourceAddress;
-import dev.cairn.maintenance.mirror.SourceLink;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
@@ -173,6 +171,10 @@ final class MirrorCommand extends Cairn.Group {
             if (mirror.getMomentSec() != 0 && mirror.getSnapshot().isEmpty()) {
                 problems.add("its snapshot has been deleted, so the next pull compares everything");
             }
+            if (mirror.getSkippedFiles() > 0) {
+                problems.add("the last pull has skipped unreadable files: " + mirror.getSkippedFiles()
+                        + (mirror.hasSkippedList() ? ", named in " + mirror.getSkippedList() : ""));
+            }
             if (mirror.hasFailure()) {
                 problems.add("the last pull has failed: " + mirror.getFailure());
             }
@@ -195,7 +197,7 @@ final class MirrorCommand extends Cairn.Group {
     }
 
     @Command(name = "verify", description = {"Proves that the last pull's snapshot equals that of the source.", "",
-        "Each side reads all of its files, and only checksums travel. No pull can run meanwhile. Output and exit codes are those",
+        "Each side reads all of its files, and only checksums travel. Pulls go on meanwhile. Output and exit codes are those",
         "of the command compare."})
     static final class Verify extends ComparingCommand {
         @Parameters(paramLabel = "DIR", description = "The mirror, or a directory in it.")
@@ -210,11 +212,8 @@ final class MirrorCommand extends Cairn.Group {
             try (var volume = new MirrorVolume(path.root())) {
                 var top = mirrorAround(volume, path);
                 var below = Objects.requireNonNull(TreePaths.relative(top, fromRoot(path)));
-                try (var target = MirrorTarget.lock(volume, top)) {
-                    SourceLink.Dialer dialer = () -> new SshLink(ssh, SourceAddress.parse(target.record().getSource()), 0, environment());
-                    return progress().during(() -> "comparing: " + comparison.names() + " names",
-                            () -> MirrorVerification.run(target, below, recalls, dialer, comparison));
-                }
+                return progress().during(() -> "comparing: " + comparison.names() + " names", () -> MirrorVerification.run(volume, top,
+                        below, recalls, source -> new SshLink(ssh, source, 0, environment()), comparison));
             }
         }
     }
@@ -228,6 +227,9 @@ final class MirrorCommand extends Cairn.Group {
         @Option(names = "--snapshot", paramLabel = "NAME", description = "First restore this snapshot of a pull, with --delete.")
         @Nullable String snapshot;
 
+        @Option(names = "--partial", description = "Accept a moment that lacks the files which a pull has skipped as unreadable.")
+        boolean acceptsPartial;
+
         @Mixin
         DryRun dryRun = new DryRun();
 
@@ -239,7 +241,7 @@ final class MirrorCommand extends Cairn.Group {
                     throw new CommandFailure(path.live() + " is only a part of a mirror: name the mirror's own directory");
                 }
                 try (var target = MirrorTarget.lock(volume, fromRoot(path))) {
-                    var promotion = new Promotion(target, snapshot);
+                    var promotion = new Promotion(target, snapshot, acceptsPartial);
                     var moment = promotion.check();
                     print("moment     %s of %s", Instant.ofEpochSecond(moment.getCreatedSec()), target.record().getSource());
                     if (!dryRun.stops(this)) {

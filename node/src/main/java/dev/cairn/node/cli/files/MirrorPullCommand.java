@@ -56,6 +56,10 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
             + "It compares everything, and keeps the former files in a snapshot.")
     boolean resync;
 
+    @Option(names = "--skip-unreadable", description = "Leave out files that the source cannot read, and exit with 1 if there are any. "
+            + "The last whole moment stays as a snapshot.")
+    boolean skipsUnreadable;
+
     @Mixin
     SshLink.Options ssh = new SshLink.Options();
 
@@ -93,10 +97,11 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
         if ((keepLast != null && (keepLast < 1 || keepLast > KEPT_MAX)) || (keepDaily != null && (keepDaily < 0 || keepDaily > KEPT_MAX))) {
             throw usage("--keep-last wants 1 or more, --keep-daily 0 or more, and each " + KEPT_MAX + " at most");
         }
-        return new Pull.Options(parsed(() -> SourceAddress.parse(source)), name, resync, limit, keepLast, keepDaily);
+        return new Pull.Options(parsed(() -> SourceAddress.parse(source)), name, resync, skipsUnreadable, limit, keepLast, keepDaily);
     }
 
     private void show(MirrorPulled pulled) {
+        failIf(pulled.getSkippedFiles() > 0);
         if (json) {
             json(pulled);
             return;
