@@ -46,6 +46,7 @@ public final class LogSetup extends ContextAwareBase implements Configurator {
         console.setName("stderr");
         console.setTarget("System.err");
         console.setEncoder(encoder);
+        console.addFilter(new DiskWarningFilter());
         console.start();
         var root = context.getLogger(org.slf4j.Logger.ROOT_LOGGER_NAME);
         root.setLevel(Level.WARN);
