@@ -120,6 +120,11 @@ final class CopyDesk {
         return jobs.keySet();
     }
 
+    /// How many disks the jobs write to.
+    int targetCount() {
+        return (int) jobs.values().stream().flatMap(job -> job.openings.keySet().stream()).map(Copy::device).distinct().count();
+    }
+
     /// Whether jobs have blocks to copy, apart from those that fail.
     boolean hasWork() {
         var map = maps.map();
@@ -400,11 +405,8 @@ final class CopyDesk {
         boolean moves = !maps.map().chunkAt(best.copy.space(), best.blocks.getFirst().start()).leaving().isEmpty();
         boolean lastCopy = best.sources < 2 && ChunkMap.isOwned(device)
                 && (best.copy.space() == Role.METADATA || maps.map().policy().getDataCopies() != 1);
-        // One job fills a disk. With one from each mount in the class of streams, programs would get little of it.
-        boolean competes = lastCopy && jobs.values().stream()
-                .noneMatch(other -> !other.message.getYields() && other.copy.device() == device.getNr());
         var job = CopyJob.newBuilder().setId((state.term() << 32) | ++jobsGiven).setTarget(ChunkMap.message(best.copy, best.blocks))
-                .setYields(!competes && !maps.map().policy().getRepairFirst())
+                .setYields(!lastCopy && !maps.map().policy().getRepairFirst())
                 .setPieceBlocks(best.phase == Phase.BLOCK_BY_BLOCK ? 1 : 0)
                 .addAllAlso(Copy.messages(best.targets.stream().filter(target -> !target.equals(best.copy)).toList()))
                 .addAllInShare(Extent.messages(Code.wholeSectors(best.copy.k(), inShare(rid, best.copy.space(), best.blocks))))

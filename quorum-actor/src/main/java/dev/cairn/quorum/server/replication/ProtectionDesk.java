@@ -90,7 +90,7 @@ final class ProtectionDesk {
         if (samples.size() > RATE_OVER.dividedBy(tick)) {
             samples.removeFirst();
         }
-        estimator.tick(latest, copies.copiedBytes(), copies.workers().size(),
+        estimator.tick(latest, copies.copiedBytes(), copies.targetCount(),
                 map.devices().stream().anyMatch(device -> VerificationState.of(device).isRunning()));
     }
 

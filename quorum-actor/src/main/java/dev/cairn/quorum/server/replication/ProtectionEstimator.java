@@ -11,7 +11,8 @@ import java.util.Optional;
 import org.jspecify.annotations.NullMarked;
 
 /// Estimates the time until full protection: for compaction, copying and verification, the bytes that are left at the speed that the
-/// stage has had lately. A stage that has not begun borrows the speed of one copy job. Soft state; no clock, no I/O.
+/// stage has had lately. A stage that has not begun borrows the speed at which copy jobs fill one disk.
+/// Soft state; no clock, no I/O.
 @NullMarked
 final class ProtectionEstimator {
     /// Half the speed of a hard disk. It counts until the first job has ended.
@@ -22,6 +23,7 @@ final class ProtectionEstimator {
     private static final class Speed {
         private static final double MEMORY_SECONDS = 300;
         private static final double MEASURED_SECONDS_MIN = 3;
+        private static final double WARM_UP_SECONDS = 60;
 
         private double bytes;
         private double seconds;
@@ -35,12 +37,18 @@ final class ProtectionEstimator {
         double bytesPerSecondOr(double assumed) {
             return seconds >= MEASURED_SECONDS_MIN && bytes >= seconds ? bytes / seconds : assumed;
         }
+
+        /// For a stage that begins slowly, as a verification does with the metadata. The measurement replaces the assumption gradually.
+        double bytesPerSecondFrom(double assumed) {
+            return seconds < WARM_UP_SECONDS ? (bytes + assumed * (WARM_UP_SECONDS - seconds)) / WARM_UP_SECONDS
+                    : bytesPerSecondOr(assumed);
+        }
     }
 
     private final double tickSeconds;
     private Speed compaction = new Speed();
     private Speed copying = new Speed();
-    private Speed oneJob = new Speed();
+    private Speed oneDisk = new Speed();
     private Speed verification = new Speed();
     /// By device number, what its pass has reported.
     private final Map<Integer, Long> readBytes = new HashMap<>();
@@ -86,10 +94,10 @@ final class ProtectionEstimator {
 
     /// @param latest      the last report
     /// @param copiedBytes by all jobs of this server
-    void tick(CopiesReportOrBuilder latest, long copiedBytes, int jobs, boolean passesRun) {
+    void tick(CopiesReportOrBuilder latest, long copiedBytes, int targetDisks, boolean passesRun) {
         if (latest.getRepairBytesLeft() > 0) {
             copying.add(copiedBytes - lastCopiedBytes, tickSeconds);
-            oneJob.add(copiedBytes - lastCopiedBytes, jobs * tickSeconds);
+            oneDisk.add(copiedBytes - lastCopiedBytes, targetDisks * tickSeconds);
         }
         if (lastCompactionBytes > 0) {
             compaction.add(lastCompactionBytes - latest.getCompactionBytesLeft(), tickSeconds);
@@ -106,7 +114,7 @@ final class ProtectionEstimator {
             // The last repair may have healed a few blocks, and its speeds say nothing about the next one.
             compaction = new Speed();
             copying = new Speed();
-            oneJob = new Speed();
+            oneDisk = new Speed();
             verification = new Speed();
         }
     }
@@ -126,12 +134,12 @@ final class ProtectionEstimator {
         if (isDone(report) || waits || (report.hasUnconvertedBytes() && report.getUnderprotectedBytes() == 0)) {
             return Optional.empty();
         }
-        double job = oneJob.bytesPerSecondOr(ASSUMED_BYTES_PER_SECOND);
+        double disk = oneDisk.bytesPerSecondOr(ASSUMED_BYTES_PER_SECOND);
         return Optional.of(ProtectionEstimate.newBuilder()
-                .setCompactionSeconds(seconds(compacts ? bytesToCompact(report) : 0, compaction.bytesPerSecondOr(job)))
+                .setCompactionSeconds(seconds(compacts ? bytesToCompact(report) : 0, compaction.bytesPerSecondOr(disk)))
                 .setCopySeconds(seconds(report.getRepairBytesLeft() + report.getUnplacedBytes(),
-                        Math.min((double) copyBytesPerSecondMax, copying.bytesPerSecondOr(job))))
-                .setVerificationSeconds(seconds(unverifiedBytes(), verification.bytesPerSecondOr(job))).build());
+                        Math.min((double) copyBytesPerSecondMax, copying.bytesPerSecondOr(disk))))
+                .setVerificationSeconds(seconds(unverifiedBytes(), verification.bytesPerSecondFrom(disk))).build());
     }
 
     /// Further rounds may follow the present one. An emptied chunk frees the places of all its copies, for chunks that are as full.

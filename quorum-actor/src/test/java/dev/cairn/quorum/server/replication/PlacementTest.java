@@ -246,7 +246,7 @@ class PlacementTest {
 
     @ParameterizedTest
     @ValueSource(ints = {2, 3})
-    void jobs_yield_but_for_one_on_each_disk_when_one_copy_is_left_and_all_when_repair_comes_first(int copies) {
+    void an_older_mount_is_told_to_yield_unless_one_copy_is_left_or_repair_comes_first(int copies) {
         var volume = cluster("b", "c", "d");
         volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(copies)));
         volume.settle();
@@ -254,14 +254,13 @@ class PlacementTest {
         volume.map.chunks(Role.DATA).stream().filter(chunk -> !volume.state.pools().dataFree().overlaps(chunk.blocks())).toList()
                 .forEach(chunk -> chunk.copies().stream().filter(copy -> copy.device() == 3).forEach(copy -> volume.maps
                         .change(volume.draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(copy, List.of(chunk.blocks()))))));
-        for (long rid : new long[] {8, 9, 10}) {
+        for (long rid : new long[] {8, 9}) {
             volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid).setNodeId("c")));
             volume.maps.settled(rid, volume.map.version());
         }
         volume.tick();
 
         assertThat(volume.copies.claim(8, volume.nowNanos).orElseThrow().getYields()).isEqualTo(copies > 2);
-        assertThat(volume.copies.claim(10, volume.nowNanos + 1_000_000_000L).orElseThrow().getYields()).isTrue();
         volume.order(ManageCopies.newBuilder().setPolicy(volume.map.policy().toBuilder().setRepairFirst(true)));
         assertThat(volume.copies.claim(9, volume.nowNanos + 2_000_000_000L).orElseThrow().getYields()).isFalse();
     }

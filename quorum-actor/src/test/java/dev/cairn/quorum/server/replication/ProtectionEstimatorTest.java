@@ -19,16 +19,16 @@ class ProtectionEstimatorTest {
         return estimator.estimate(report, Long.MAX_VALUE).orElseThrow();
     }
 
-    private void verifyForTenSeconds(long fromBytes, long bytesPerSecond) {
+    private void verify(int seconds, long fromBytes, long bytesPerSecond) {
         estimator.progressed(Verification.newBuilder().setDevice(2).setReadBytes(fromBytes).build());
-        for (int second = 1; second <= 10; second++) {
+        for (int second = 1; second <= seconds; second++) {
             estimator.tick(report, 0, 0, true);
             estimator.progressed(Verification.newBuilder().setDevice(2).setReadBytes(fromBytes + second * bytesPerSecond).build());
         }
     }
 
     @Test
-    void a_rebuild_includes_the_verification_of_its_fullest_disk_at_the_speed_of_one_job() {
+    void a_rebuild_includes_the_verification_of_its_fullest_disk_at_the_speed_of_one_disk() {
         estimator.expectVerification(Map.of(2, 1000 * MB, 3, 200 * MB), false);
         for (int second = 1; second <= 10; second++) {
             estimator.tick(report.setRepairBytesLeft((1000 - 20L * second) * MB), 20 * MB * second, 2, false);
@@ -40,18 +40,26 @@ class ProtectionEstimatorTest {
     @Test
     void a_new_server_does_not_take_earlier_progress_for_speed() {
         estimator.expectVerification(Map.of(2, 1000 * MB), false);
-        verifyForTenSeconds(500 * MB, 10 * MB);
-        assertThat(estimate().getVerificationSeconds()).isEqualTo(40);
+        verify(100, 500 * MB, MB);
+        assertThat(estimate().getVerificationSeconds()).isEqualTo(400);
 
         estimator.expectVerification(Map.of(), false);
         assertThat(estimator.estimate(report, MB)).isEmpty();
     }
 
     @Test
+    void the_slow_first_seconds_of_a_verification_do_not_make_the_estimate_jump() {
+        estimator.expectVerification(Map.of(2, 3000 * MB), false);
+        long beforeSeconds = estimate().getVerificationSeconds();
+        verify(5, 0, MB);
+        assertThat(estimate().getVerificationSeconds()).isBetween(beforeSeconds, beforeSeconds + 5);
+    }
+
+    @Test
     void with_parity_one_pass_advances_all_disks() {
         estimator.expectVerification(Map.of(2, 400 * MB, 3, 400 * MB, 4, 400 * MB), true);
-        verifyForTenSeconds(0, 30 * MB);
-        assertThat(estimate().getVerificationSeconds()).isEqualTo(30);
+        verify(100, 0, 3 * MB);
+        assertThat(estimate().getVerificationSeconds()).isEqualTo(300);
     }
 
     @Test
