@@ -9,9 +9,9 @@ public enum IoPriority {
     INTERACTIVE,
     /// Repair that an operator has put before programs.
     URGENT,
-    /// Large transfers of programs, and the repair of blocks that one more failure would destroy.
+    /// Large transfers of programs.
     STREAM,
-    /// Other copy jobs, verifications, and the compaction that they wait for.
+    /// Copy jobs, verifications, and the compaction that they wait for.
     REPAIR,
     /// Scrubs, and compaction ahead of need.
     BACKGROUND;

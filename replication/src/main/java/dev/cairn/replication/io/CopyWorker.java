@@ -138,7 +138,7 @@ public final class CopyWorker {
     }
 
     private IoPriority priority() {
-        return Urgency.ofRepair(io.chunks().look(ChunkMap::policy), !job.getYields());
+        return Urgency.ofRepair(io.chunks().look(ChunkMap::policy));
     }
 
     private boolean isOwned() {

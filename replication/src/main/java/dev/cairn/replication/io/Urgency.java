@@ -11,16 +11,11 @@ public record Urgency(IoPriority verification, IoPriority compaction) {
     static final Urgency USUAL = new Urgency(IoPriority.REPAIR, IoPriority.BACKGROUND);
 
     public static Urgency of(CopiesReport report) {
-        boolean endangered = report.getUnderprotectedBytes() > 0 && report.getFewestDisks() < 2 && report.getPolicy().getDataCopies() != 1;
-        var repair = ofRepair(report.getPolicy(), endangered);
+        var repair = ofRepair(report.getPolicy());
         return new Urgency(repair, report.getLacksRoom() ? repair : IoPriority.BACKGROUND);
     }
 
-    /// @param endangered one more failure would destroy blocks
-    static IoPriority ofRepair(CopyPolicy policy, boolean endangered) {
-        if (policy.getRepairFirst()) {
-            return IoPriority.URGENT;
-        }
-        return endangered ? IoPriority.STREAM : IoPriority.REPAIR;
+    static IoPriority ofRepair(CopyPolicy policy) {
+        return policy.getRepairFirst() ? IoPriority.URGENT : IoPriority.REPAIR;
     }
 }
