@@ -294,7 +294,7 @@ class MirrorTest {
 
     @Test
     void a_promotion_opens_the_mirror_with_projects_and_retention_and_there_is_a_way_back() throws IOException {
-        sites.shell("cd source; mknod -m 640 null c 1 3; chown 5:6 .; setfacl -m u:7:rwx .; mkdir -p photos/raw; touch photos/raw/1");
+        sites.shell("cd source; mknod -m 640 tape c 259 70000; chown 5:6 .; setfacl -m u:7:rwx .; mkdir photos/raw; touch photos/raw/1");
         pull();
         sites.shell("chattr -R -p 9 source/photos");
         sites.cairn("retain", "--until", "2099-01-01", "source/large").orFail();
