@@ -144,7 +144,8 @@ public final class NodeRunner {
     }
 
     private static void requireTrusted(NodeConfig config) throws IOException {
-        if (config.fence().isPresent()) TrustedPath.requireCommand(config.fence().get());
+        if (config.fenceCommand().isPresent()) TrustedPath.requireCommand(config.fenceCommand().get());
+        else config.fence().ifPresent(word -> LOG.warn("fence={} names no command, so this node fences no machine: see docs/guides/san.md", word));
     }
 
     // Both times, because a busy machine makes the first one long and only the second one is ours.

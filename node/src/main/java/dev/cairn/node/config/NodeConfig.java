@@ -368,6 +368,11 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
                 given.read(Setting.NOTIFY, NotifyTarget::parse).flatMap(target -> target));
     }
 
+    /// The word of a switch is no command. The shell would run `true`, and a machine that still writes would count as fenced.
+    public Optional<String> fenceCommand() {
+        return fence.filter(text -> !text.isBlank() && SwitchWord.of(text) == SwitchWord.OTHER);
+    }
+
     private static Volume devices(Given given) {
         Volume devices = given.flag(Setting.OWNED, false) ? new Owned() : new Devices(given.path(Setting.META), given.path(Setting.DATA));
         var journals = given.values.hasPath(Setting.JOURNALS.key) ? given.values.getStringList(Setting.JOURNALS.key) : List.<String>of();

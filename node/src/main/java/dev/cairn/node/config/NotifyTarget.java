@@ -1,6 +1,5 @@
 package dev.cairn.node.config;
 
-import java.util.Locale;
 import java.util.Optional;
 import org.jspecify.annotations.NullMarked;
 
@@ -15,10 +14,10 @@ public record NotifyTarget(String text) {
 
     /// A mailer would take the word of a switch for a user's name, and accept the mail that nobody gets.
     static Optional<NotifyTarget> parse(String text) {
-        return switch (text.toLowerCase(Locale.ROOT)) {
-            case "off", "no", "false", "0", "none", "never", "disable", "disabled" -> Optional.empty();
-            case "on", "yes", "true", "1", "always", "enable", "enabled" -> Optional.of(new NotifyTarget("root"));
-            default -> Optional.of(new NotifyTarget(text));
+        return switch (SwitchWord.of(text)) {
+            case OFF -> Optional.empty();
+            case ON -> Optional.of(new NotifyTarget("root"));
+            case OTHER -> Optional.of(new NotifyTarget(text));
         };
     }
 

@@ -66,7 +66,7 @@ public final class LocalDevices extends PairDevices implements DeviceSizes, Slot
     }
 
     static LocalDevices open(NodeContext node, NodeConfig.Devices pair) throws IOException {
-        var fence = node.config.fence().map(text -> new FencingCommand(text, (command, within) -> {
+        var fence = node.config.fenceCommand().map(text -> new FencingCommand(text, (command, within) -> {
             var result = ChildProcess.run(command, within);
             System.out.print(result.output());
             return result.ownCode();

@@ -52,8 +52,8 @@ public record SuccessorCheck(StateDirectory state) {
         requireRoom();
         var settings = new ChangedSettings(running, wanted(running, handover.configFile(), node.pid()));
         var config = settings.merged();
-        if (config.fence().isPresent()) {
-            TrustedPath.requireCommand(config.fence().get());
+        if (config.fenceCommand().isPresent()) {
+            TrustedPath.requireCommand(config.fenceCommand().get());
         }
         requireHeap(Math.max(handover.heapBytesMin(), config.cacheBytes() > running.cacheBytes() ? 2 * config.cacheBytes() : 0));
         requireBindable(config.http(), running.http(), node.http());

@@ -76,4 +76,11 @@ class NodeConfigTest {
         var wrongType = Files.writeString(dir.resolve("type.conf"), "cairn { state = /s, slot = zero, volume { meta = /m, data = /d } }");
         assertThatThrownBy(() -> NodeConfig.load(wrongType)).hasMessageContaining("type.conf").hasMessageContaining("slot");
     }
+
+    @Test
+    void the_word_of_a_switch_is_accepted_and_is_no_fence_command() {
+        for (var word : new String[] {"true", "\"true \"", "Yes", "on", "1", "off", "false", "\"\""})
+            assertThat(read(LEAST + ", cairn.fence = " + word).fenceCommand()).as(word).isEmpty();
+        assertThat(read(LEAST + ", cairn.fence = /bin/true").fenceCommand()).contains("/bin/true");
+    }
 }

@@ -126,7 +126,7 @@ final class QuorumCommand extends StateCommand.Printing {
             return;
         }
         // The paths and the fence command are this machine's. They are right there too if the machines are set up alike.
-        var fence = state.flatMap(own -> NodeConfig.load(own.config()).fence()).map(command -> ",fence=" + Advice.quote(command)).orElse("");
+        var fence = state.flatMap(own -> NodeConfig.load(own.config()).fenceCommand()).map(command -> ",fence=" + Advice.quote(command)).orElse("");
         print("%s", advice.complete("On the machine with %s, with its own paths if they differ: 'cairn mount -o quorum_slot_nr=%d,metadev_path=META%s DATA DIR'"
                 .formatted(started.address(), started.nr(), fence)));
     }
