@@ -115,7 +115,8 @@ public final class KeepRules {
         var all = new ArrayList<String>();
         periods(state).forEach((name, period) -> {
             if (isPending(period)) {
-                all.add("%s falls from %s to %s at %s or later: put the policy back, or run 'cairn tier confirm %s DIR' to have it now"
+                all.add(("%s falls from %s to %s at %s or later: put the policy back, "
+                        + "or run 'cairn tier confirm %s DIR' to delete what is older now")
                         .formatted(name, text(period.getInForceSec()), text(period.getWantedSec()),
                                 Instant.ofEpochSecond(period.getAnnouncedSec() + DELAY_SECONDS), tier));
             }

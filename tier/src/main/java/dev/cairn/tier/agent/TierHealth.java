@@ -182,7 +182,7 @@ public final class TierHealth {
 
     private static String sharedWith(String tier, String fsid) {
         return "volume " + fsid + " uses this prefix, too, so old copies are not deleted. When that volume is gone for good: "
-                + "'cairn tier forget " + tier + " DIR --volume " + fsid + "'";
+                + "'cairn tier forget " + tier + " DIR --volume " + fsid + "'. Its history then stays only for history.keep";
     }
 
     private void count(Row change, Policy.Copying wanted) throws IOException {
