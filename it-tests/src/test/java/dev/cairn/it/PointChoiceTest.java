@@ -93,6 +93,9 @@ class PointChoiceTest {
             tier("run --once --point cold").orFail();
             assertThat(fails("extract --point --to ../out ../store")).contains("/db/table: ", "that the policy left out");
             assertThat(dir.resolve("out/db/table")).doesNotExist();
+            assertThat(tier("extract --list-points ../store").orFail().out().lines()).satisfiesExactly(
+                    monday -> assertThat(monday).endsWith("  complete"),
+                    tuesday -> assertThat(tuesday).contains("  partial: ").doesNotContain("complete"));
         }
         try (var _ = volume(2)) {
             tier("add cold ../store").orFail();

@@ -15,11 +15,13 @@ import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.Volume;
 import dev.cairn.tier.reclaim.HistorySweep;
+import dev.cairn.tier.store.MissingContents;
 import dev.cairn.transaction.TemporarySnapshots;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -111,6 +113,8 @@ public final class PointMaker {
             // This comes first, so that nobody is paused for a snapshot while the store is away.
             if (context.points().chain(state.getChain().getLastPart()).isEmpty()) {
                 state.clearChain();
+            } else if (!state.getChain().hasMissingContents()) {
+                adoptOlderChain(state);
             }
             fromSnapshot(context.volume().createSnapshot(snapshotName), state, wanted);
         } catch (IOException e) {
@@ -120,6 +124,16 @@ public final class PointMaker {
             LOG.info("the restore point of {} is complete", Instant.ofEpochSecond(state.getCompleteSec()));
         } else {
             LOG.warn("no complete restore point was made: {}", state.getTrouble());
+        }
+    }
+
+    private void adoptOlderChain(PointState.Builder state) {
+        try {
+            var chain = state.getChainBuilder();
+            chain.setMissingContents(context.points().readMissingContents(chain.getLastPart(), new HashMap<>()));
+        } catch (IOException e) {
+            LOG.warn("the restore point describes every file anew, because the last one cannot be read: {}", Reason.of(e));
+            state.clearChain();
         }
     }
 
@@ -230,6 +244,7 @@ public final class PointMaker {
             var chain = state.getChainBuilder();
             // A change after the snapshot may have any seq above the snapshot's.
             chain.setLastPart(key).setFromSeq(Math.min(nextSeq, info.getSeq() + 1)).clearUncopied().addAllUncopied(uncopied)
+                    .setMissingContents(MissingContents.after(chain.getMissingContents(), lines))
                     .setWeight(chain.getWeight() + PointRules.weight(lines.size()));
             file.write(state.build());
             pending.clear();
@@ -247,7 +262,7 @@ public final class PointMaker {
                 throw new IOException("one of its parts has vanished from " + context.store() + ", so the next attempt begins anew");
             }
             var flaw = chain.getUncopiedCount() == 0 ? info.getCaveat() : lack(chain.getUncopiedCount(), chain.getUncopied(0));
-            var marker = context.points().addMarker(chain.getLastPart(), info, flaw, chain.getUncopiedList());
+            var marker = context.points().addMarker(chain.build(), info, flaw);
             var history = context.history().get();
             if (history.locks()) {
                 var until = history.lockedUntil(Instant.ofEpochSecond(Math.min(info.getCreatedSeconds(), context.nowSeconds())));

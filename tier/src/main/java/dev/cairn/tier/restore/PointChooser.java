@@ -2,15 +2,19 @@ package dev.cairn.tier.restore;
 
 import dev.cairn.linux.FileNames;
 import dev.cairn.proto.CatalogueHead;
+import dev.cairn.proto.InodeSample;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.MissingContents;
 import dev.cairn.tier.store.RestorePoints;
 import dev.cairn.tier.store.RestorePoints.Marker;
 import dev.cairn.tier.store.StoreException;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
@@ -38,6 +42,7 @@ public final class PointChooser implements AutoCloseable {
     private final Versions source;
     private final Path scratch;
     private final Set<String> cleanChains = new HashSet<>();
+    private final Map<String, InodeSample> missingByPart = new HashMap<>();
     private @Nullable CatalogueTree versions;
 
     public PointChooser(RestorePoints points, Versions source, Path scratch) {
@@ -91,6 +96,13 @@ public final class PointChooser implements AutoCloseable {
         var choice = open(marker, head, List.of());
         choice.tree.close();
         return choice.flaw;
+    }
+
+    /// Whether a point without a [#flaw] has files whose contents it was not meant to have. A restore of everything fails over them.
+    public boolean leavesFilesOut(Marker marker) throws IOException {
+        var head = points.readHead(marker);
+        return !MissingContents.isEmpty(head.hasMissingContents() ? head.getMissingContents()
+                : points.readMissingContents(head.getParent(), missingByPart));
     }
 
     private static boolean isFlawedByHead(CatalogueHead head, List<Path> paths) {

@@ -5,6 +5,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import dev.cairn.filesystem.CopyNote;
 import dev.cairn.proto.CatalogueHead;
 import dev.cairn.proto.CatalogueInode;
+import dev.cairn.proto.InodeSample;
+import dev.cairn.proto.PointState;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.text.Reason;
 import java.io.IOException;
@@ -84,12 +86,13 @@ public final class RestorePoints {
     /// Returns the marker's key.
     ///
     /// @param flaw why the point is not the whole volume at one moment; empty if it is
-    /// @param uncopied the inodes whose contents the policy selects, and that the point lacks
-    public String addMarker(String lastPart, SnapshotInfo snapshot, String flaw, List<Long> uncopied) throws IOException {
+    public String addMarker(PointState.Chain chain, SnapshotInfo snapshot, String flaw) throws IOException {
+        var lastPart = chain.getLastPart();
         var key = prefix + "at/" + snapshot.getCreatedSeconds() + "-" + snapshot.getNr() + "-" + group(PART, lastPart, 1);
         var head = head(key, lastPart).setFlaw(flaw);
         if (snapshot.getCaveat().isEmpty()) {
-            head.setUncopied(CatalogueHead.Uncopied.newBuilder().addAllInos(uncopied));
+            head.setUncopied(CatalogueHead.Uncopied.newBuilder().addAllInos(chain.getUncopiedList()))
+                    .setMissingContents(chain.getMissingContents());
         }
         catalogue.put(key, head, List.of());
         return key;
@@ -131,6 +134,18 @@ public final class RestorePoints {
         }
         clean.addAll(seen);
         return false;
+    }
+
+    /// Reads from the parts what a chain of version 0.6 has not recorded.
+    ///
+    /// @param known the answers by part, which the caller keeps between its questions
+    public InodeSample readMissingContents(String lastPart, Map<String, InodeSample> known) throws IOException {
+        var sample = InodeSample.getDefaultInstance();
+        for (var key : chain(lastPart).reversed()) {
+            sample = known.containsKey(key) ? known.get(key) : MissingContents.after(sample, read(key).inodes());
+            known.put(key, sample);
+        }
+        return sample;
     }
 
     /// The keys of these markers and their parts, each with the moment of the newest point that needs it.

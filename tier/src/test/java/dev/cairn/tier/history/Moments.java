@@ -75,6 +75,12 @@ final class Moments {
         return found;
     }
 
+    boolean isNewestPartial() throws IOException {
+        try (var chooser = chooser()) {
+            return chooser.leavesFilesOut(points.markers().getLast());
+        }
+    }
+
     /// Reads each point as a restore does, with all contents.
     void requireRestorable(List<Marker> markers) throws IOException {
         try (var chooser = chooser()) {

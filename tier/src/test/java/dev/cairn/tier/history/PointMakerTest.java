@@ -296,6 +296,28 @@ class PointMakerTest {
         assertThat(state().getTrouble()).isEmpty();
     }
 
+    @Test
+    void a_point_is_partial_for_as_long_as_it_has_a_file_that_the_policy_leaves_out() throws IOException {
+        settings = "copy.except = [\"/d/1\"]";
+        passDays(2);
+        assertThat(moments.isNewestPartial()).isTrue();
+        var older = state().toBuilder();
+        older.getChainBuilder().clearMissingContents();
+        new PointFile(context.state()).write(older.build());
+        passDays(1);
+        assertThat(moments.isNewestPartial()).as("in a chain that an earlier version began").isTrue();
+        addOldPoint("");
+        assertThat(moments.isNewestPartial()).as("a point of that version").isTrue();
+
+        passDays(1);
+        volume.remove("d/1");
+        passDays(1);
+        assertThat(moments.isNewestPartial()).isFalse();
+        assertThat(moments.given("/")).isPresent();
+        addOldPoint("");
+        assertThat(moments.isNewestPartial()).as("a point of that version").isFalse();
+    }
+
     /// Adds a point as version 0.6 made it when the file `busy` had not been copied.
     private RestorePoints.Marker addOldPoint(String flaw) throws IOException {
         now = now.plusSeconds(60);
@@ -303,11 +325,11 @@ class PointMakerTest {
         var line = volume.snapshot(snapshot).describe(volume.find("busy"), snapshot.getSeq(), TIER);
         volume.deleteSnapshot("old");
         var part = context.points().addPart(state().getChain().getLastPart(), List.of(line));
-        // With a caveat the marker has only the fields of that version.
-        context.points().addMarker(part, snapshot.toBuilder().setCaveat("unknown").build(), flaw, List.of());
         var state = state().toBuilder();
-        state.getChainBuilder().setLastPart(part).setFromSeq(volume.commit() + 1)
+        state.getChainBuilder().setLastPart(part).setFromSeq(volume.commit() + 1).clearMissingContents()
                 .setCopying(Policy.parse("bucket.url = \"s3://model\"\n" + settings).copy().fingerprint());
+        // With a caveat the marker has only the fields of that version.
+        context.points().addMarker(state.getChain(), snapshot.toBuilder().setCaveat("unknown").build(), flaw);
         new PointFile(context.state()).write(state.build());
         return context.points().markers().getLast();
     }
@@ -341,6 +363,7 @@ class PointMakerTest {
         run(Job.POINT);
         copyForHours(4);
         assertThat(findings()).isEmpty();
+        requirePoints(1);
         copyForHours(48);
         assertThat(findings()).containsExactly(TierFinding.UNPROTECTED, TierFinding.POINT_OVERDUE);
     }
@@ -419,5 +442,16 @@ class PointMakerTest {
         run(Job.POINT);
         store.unlockable = "nothing";
         requireNextPassLocksAllPoints();
+    }
+
+    @Test
+    void a_run_renews_expiring_locks_and_keeps_the_points() throws IOException {
+        settings = LOCKED;
+        passDays(2);
+        now = Instant.ofEpochSecond(lockedUntilSeconds()).minus(Duration.ofDays(19));
+        assertThat(findings()).contains(TierFinding.LOCKS_EXPIRING);
+        run(Job.UPKEEP, Job.HISTORY);
+        assertThat(findings()).doesNotContain(TierFinding.LOCKS_EXPIRING);
+        requirePoints(2);
     }
 }

@@ -77,7 +77,13 @@ final class PointOptions {
             var start = "%s  --point --at @%d".formatted(marker.moment(), at.getEpochSecond());
             try {
                 var flaw = chooser.flaw(marker);
-                lines.add(start + (flaw.isEmpty() ? "  complete" : " --allow-incomplete  incomplete: " + flaw));
+                if (!flaw.isEmpty()) {
+                    lines.add(start + " --allow-incomplete  incomplete: " + flaw);
+                } else if (chooser.leavesFilesOut(marker)) {
+                    lines.add(start + "  partial: one moment, without the files that the policy left out or that were lost before");
+                } else {
+                    lines.add(start + "  complete");
+                }
             } catch (IOException e) {
                 lines.add(start + "  unreadable: " + Reason.of(e));
             }
