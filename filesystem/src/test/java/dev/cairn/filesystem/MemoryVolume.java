@@ -35,7 +35,7 @@ import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
-import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Totals;
 import dev.cairn.transaction.Tx;
@@ -705,7 +705,7 @@ public final class MemoryVolume {
         public void answerAfterCommit(long transactionSeq) {}
 
         @Override
-        public ReadTx snapshot(RunSet runs, long snapshotSeq) {
+        public SnapshotTx snapshot(RunSet runs, long snapshotSeq) {
             throw Errno.EOPNOTSUPP.failure();
         }
 

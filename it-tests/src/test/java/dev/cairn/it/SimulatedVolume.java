@@ -78,6 +78,8 @@ final class SimulatedVolume implements AutoCloseable {
     private final ActorTestKit kit = ActorTestKit.create();
     /// Otherwise the server's date stays at the start of 1970.
     volatile boolean hasRealDate;
+    /// Readers get leases that outlast a test, and no deletion waits for them.
+    volatile boolean breaksSnapshotLeases;
     private final Recording recording;
     private final Map<Integer, DeviceGate> gates = new HashMap<>();
     final MountClient mount;
@@ -181,6 +183,8 @@ final class SimulatedVolume implements AutoCloseable {
             return Behaviors.receive(ServerProtocol.FromMount.class).onAnyMessage(message -> {
                 // As over the network: only bytes arrive.
                 var request = ServerRequest.parseFrom(message.request().toByteArray());
+                if (breaksSnapshotLeases && request.hasGetSnapshots())
+                    request = request.toBuilder().setGetSnapshots(request.getGetSnapshots().toBuilder().clearLease()).build();
                 serverRequests.increment();
                 if (request.hasRenewLease() || request.hasGetSpaceReport()) heartbeats.increment();
                 mounts.put(request.getRid(), message.replyTo());
@@ -194,6 +198,8 @@ final class SimulatedVolume implements AutoCloseable {
         long at = recording.now();
         for (var event : decision.events()) journal.add(new Journalled(at, event));
         for (var send : decision.sends()) {
+            if (breaksSnapshotLeases && send.getReply().hasSnapshots())
+                send = send.toBuilder().setReply(send.getReply().toBuilder().setSnapshotLeaseMillis(Integer.MAX_VALUE)).build();
             var mount = mounts.get(send.getRid());
             if (mount != null) mount.tell(new ServerProtocol.ToMount(ServerMessage.parseFrom(send.toByteArray())));
         }

@@ -30,6 +30,7 @@ public final class CommittedItems implements Items {
     private final BlockCache cache;
     private final Needs needs = new Needs();
     private boolean salvages;
+    private boolean hasMetDamage;
 
     /// @param cacheBytes heap for decoded blocks
     public CommittedItems(Manifest manifest, BlockDevice metadata, long fsid, long cacheBytes) {
@@ -56,6 +57,11 @@ public final class CommittedItems implements Items {
         return part;
     }
 
+    /// Whether a lookup or a scan has met a block that cannot be read. A block that was freed and reused looks the same.
+    public boolean hasMetDamage() {
+        return hasMetDamage;
+    }
+
     public RunScrub scrub() {
         return new RunScrub(runs, cache);
     }
@@ -76,7 +82,10 @@ public final class CommittedItems implements Items {
             needs.begin();
             try {
                 var found = runs.get(key, cache, needs);
-                if (found != null && found.lost()) throw Errno.EIO.failure();
+                if (found != null && found.lost()) {
+                    hasMetDamage = true;
+                    throw Errno.EIO.failure();
+                }
                 return found == null ? null : found.value();
             } catch (NotReady _) {
                 fetch(needs);
@@ -94,6 +103,7 @@ public final class CommittedItems implements Items {
 
     private void fetch(Needs lacking) {
         var result = cache.loadHere(lacking);
+        hasMetDamage |= !result.complete();
         for (int i = 0; salvages && !result.complete() && i < Needs.FAILURES_THAT_PROVE_DAMAGE; i++) result = cache.loadHere(lacking);
         if (!result.complete()) throw new Unreadable(result);
     }
@@ -157,6 +167,7 @@ public final class CommittedItems implements Items {
         private boolean step() {
             boolean found = cursor.next();
             gapBefore |= cursor.gapBefore();
+            hasMetDamage |= gapBefore || (found && cursor.lost());
             if (gapBefore && !withLost) throw Errno.EIO.failure();
             return found;
         }

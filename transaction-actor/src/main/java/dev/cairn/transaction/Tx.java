@@ -49,7 +49,7 @@ public interface Tx extends ReadTx {
     long seq();
 
     /// The volume as a snapshot with this manifest has it, for use after the attempt: see [SnapshotTx].
-    ReadTx snapshot(RunSet runs, long seq);
+    SnapshotTx snapshot(RunSet runs, long seq);
 
     /// The first number of a fresh group of inode numbers. This mount holds the group's lock to write, and nobody has to be
     /// asked for it.

@@ -13,6 +13,7 @@ import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation;
 import dev.cairn.transaction.run.RunSet;
@@ -109,11 +110,14 @@ public final class Snapshots {
     /// Lets `reader` look at a snapshot. After ESTALE the caller must discard whatever `reader` has found.
     public void read(int nr, BiConsumer<ReadTx, SnapshotInfo> reader) {
         var info = lease(nr).snapshot();
+        var view = view(info);
         try {
-            reader.accept(view(info), info);
+            reader.accept(view, info);
         } finally {
             // This thread may have stood still while the snapshot was deleted and its blocks were reused. An error is void then, too.
             lease(nr);
+            // A slot that has just gone back to version 0.6 deletes in spite of a lease.
+            if (view.committed().hasMetDamage()) require(nr, false);
         }
     }
 
@@ -122,7 +126,7 @@ public final class Snapshots {
         return view(lease(nr).snapshot());
     }
 
-    private ReadTx view(SnapshotInfo info) {
+    private SnapshotTx view(SnapshotInfo info) {
         var runs = manifest(info.getNr());
         return operate(tx -> tx.snapshot(runs, info.getSeq()));
     }

@@ -6,6 +6,7 @@ import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Mapping;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.DataPin;
 import java.util.ArrayList;
@@ -109,6 +110,14 @@ public final class DataPlan {
     /// The size of the file when the read or write was planned.
     public long fileBytes() {
         return sizeSeen;
+    }
+
+    /// Whether a read has blocks of formats 1 and 2 that no checksum covers.
+    public boolean lacksChecksums() {
+        for (var mapping : stored)
+            for (long block = mapping.first(); block < mapping.end(); block++)
+                if (sums[(int) (block - offset / Sizes.BLOCK_BYTES)] == Checksums.NONE) return true;
+        return false;
     }
 
     /// What the plan's reads have found in the copies of its blocks.

@@ -135,6 +135,8 @@ final class SnapshotRead {
 
     private void transfer() throws DeviceException {
         calls.client.read(plan, into.asSlice(position - offset));
+        // A server of version 0.6 may have broken the lease, and only a checksum would show that.
+        if (plan.lacksChecksums()) calls.client.snapshots.require(nr, false);
         position += plan.bytes();
     }
 

@@ -12,7 +12,6 @@ import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
-import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
@@ -272,7 +271,7 @@ public final class Attempt implements Tx {
     }
 
     @Override
-    public ReadTx snapshot(RunSet runs, long seq) {
+    public SnapshotTx snapshot(RunSet runs, long seq) {
         return new SnapshotTx(new CommittedItems(runs, mount.cache).salvaging(), seq, mount.data, space(), volumeSeconds(), format());
     }
 
