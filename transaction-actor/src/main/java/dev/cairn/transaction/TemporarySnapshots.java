@@ -9,7 +9,7 @@ import org.jspecify.annotations.NullMarked;
 /// agent may be dead. The name marks them, so a server of any version can make one.
 @NullMarked
 public final class TemporarySnapshots {
-    private static final String PREFIX = "@restore-point.";
+    static final String PREFIX = "@restore-point.";
     private static final Duration AGE_MAX = Duration.ofDays(7);
     private static final int FREE_PERCENT_MIN = 2;
 

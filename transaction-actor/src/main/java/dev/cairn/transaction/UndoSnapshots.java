@@ -17,11 +17,12 @@ import org.jspecify.annotations.NullMarked;
 @NullMarked
 public final class UndoSnapshots {
     public static final Duration OF_USERS_KEPT = Duration.ofDays(7);
+    static final String PREFIX = "before-restore-";
     private static final int OF_ONE_USER_MAX = 16;
     private static final int OF_ALL_USERS_MAX = 128;
     private static final DateTimeFormatter NAME =
-            DateTimeFormatter.ofPattern("'before-restore-'yyyy-MM-dd'T'HHmmss.SSS", Locale.ROOT).withZone(ZoneOffset.UTC);
-    private static final Pattern OF_USER = Pattern.compile("before-restore-[0-9T.-]{21}-u([0-9]+)");
+            DateTimeFormatter.ofPattern("'" + PREFIX + "'yyyy-MM-dd'T'HHmmss.SSS", Locale.ROOT).withZone(ZoneOffset.UTC);
+    private static final Pattern OF_USER = Pattern.compile(PREFIX + "[0-9T.-]{21}-u([0-9]+)");
 
     private UndoSnapshots() {}
 

@@ -4,12 +4,10 @@ import dev.cairn.proto.RotationState;
 import dev.cairn.proto.RotationState.DeferredFree;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
-import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.text.Json;
 import dev.cairn.tier.TierState;
-import dev.cairn.transaction.TemporarySnapshots;
+import dev.cairn.transaction.SnapshotExpiry;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.List;
 import java.util.TreeMap;
 import org.jspecify.annotations.NullMarked;
@@ -17,20 +15,19 @@ import org.jspecify.annotations.NullMarked;
 /// Decides whether blocks that a snapshot has are released. That frees nothing now, and a reader would need as many blocks again. So
 /// beside a single snapshot they stay online. But where snapshots take turns, each new one inherits every online block, and waiting
 /// would never end. There the blocks are released, and become free when today's snapshots have gone.
+/// [SnapshotExpiry] says which is the case.
 ///
 /// Such a deferred free counts towards `release.keep-free`. Otherwise every round would release more, until nothing was online.
 @NullMarked
 final class SnapshotRotation {
     private static final String FILE = "rotation";
-    /// A monthly snapshot may be some days late.
-    private static final Duration TURN_MAX = Duration.ofDays(35);
     /// They must fit into one extended attribute.
     private static final int DEFERRED_MAX = 500;
 
     private final RotationState before;
     private final List<SnapshotInfo> snapshots;
     private final long nowSeconds;
-    private final int firstNr;
+    private final List<SnapshotInfo> lasting;
     private final boolean rotates;
     private final TreeMap<Integer, DeferredFree> deferredByNewest = new TreeMap<>();
 
@@ -38,10 +35,8 @@ final class SnapshotRotation {
         this.before = before;
         this.nowSeconds = nowSeconds;
         snapshots = list.getSnapshotsList();
-        var lasting = snapshots.stream().filter(snapshot -> !TemporarySnapshots.isTemporary(snapshot)).toList();
-        firstNr = lasting.isEmpty() ? 0 : before.getFirstNr() != 0 ? before.getFirstNr() : lasting.getFirst().getNr();
-        rotates = !list.getSchedule().equals(SnapshotSchedule.getDefaultInstance())
-                || (!lasting.isEmpty() && lasting.getLast().getNr() != firstNr && isRecent(lasting.getLast()));
+        lasting = SnapshotExpiry.lasting(snapshots, nowSeconds);
+        rotates = snapshots.stream().anyMatch(one -> SnapshotExpiry.rotates(one, snapshots, nowSeconds));
         before.getDeferredList().forEach(deferred -> defer(holders(deferred), deferred.getBytes()));
     }
 
@@ -53,7 +48,7 @@ final class SnapshotRotation {
 
     /// Only the agent that holds the lock for releasing may write.
     void write(TierState state) throws IOException {
-        var after = RotationState.newBuilder().setFirstNr(firstNr)
+        var after = RotationState.newBuilder()
                 .addAllDeferred(deferredByNewest.reversed().values().stream().limit(DEFERRED_MAX).toList()).build();
         if (!after.equals(before)) {
             state.replace(FILE, Json.sparse(after));
@@ -70,13 +65,9 @@ final class SnapshotRotation {
         return rotates && deferredBytes() < missingBytes;
     }
 
-    /// A snapshot that has outlived the longest turn may stay for ever.
+    /// A schedule may keep a monthly snapshot for years, which is too long to wait for room.
     boolean goSoon(List<SnapshotInfo> holders) {
-        return holders.stream().allMatch(this::isRecent);
-    }
-
-    private boolean isRecent(SnapshotInfo snapshot) {
-        return nowSeconds - snapshot.getCreatedSeconds() <= TURN_MAX.toSeconds();
+        return holders.stream().allMatch(one -> !lasting.contains(one) && SnapshotExpiry.isWithinTurn(one, nowSeconds));
     }
 
     /// @param holders the snapshots that have these released bytes, the oldest first

@@ -40,6 +40,7 @@ import dev.cairn.tier.Volume;
 import dev.cairn.tier.health.CommittedTier;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.SnapshotExpiry;
 import dev.cairn.transaction.TemporarySnapshots;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
@@ -199,8 +200,9 @@ final class FeedVolume extends ModelVolume {
         // A real snapshot may have changes behind its seq too.
         long lagging = Math.max(1, committedSeq);
         long exact = commit();
-        var info = SnapshotInfo.newBuilder().setNr((int) ++lastNumber).setName(name).setSeq(exact % 2 == 0 ? exact : lagging)
-                .setCreatedSeconds(nowSeconds()).build();
+        var made = SnapshotInfo.newBuilder().setNr((int) ++lastNumber).setName(name).setSeq(exact % 2 == 0 ? exact : lagging)
+                .setCreatedSeconds(nowSeconds()).setScheduled(schedule.getDaily() > 0 && name.startsWith("daily"));
+        var info = made.setInSeries(SnapshotExpiry.formsSeries(made, List.copyOf(frozen.keySet()))).build();
         var snapshot = new FeedVolume(new Turns(), InstantSource.fixed(Instant.ofEpochSecond(nowSeconds())), memory.copyOfItems());
         snapshot.releasedVersions.putAll(releasedVersions);
         frozen.put(info, snapshot);

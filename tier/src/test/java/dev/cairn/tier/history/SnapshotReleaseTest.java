@@ -134,9 +134,9 @@ class SnapshotReleaseTest {
         passDays(1);
         now = now.plus(Duration.ofDays(40));
         write("new", 13);
-        volume.createSnapshot("first");
+        volume.createSnapshot("mirror-first");
         assertThat(passDays(2)).isEqualTo(3);
-        turn("first", "second");
+        turn("mirror-first", "mirror-second");
         assertThat(passDays(1)).isEqualTo(3);
         assertThat(volume.freePercent).isEqualTo(10);
     }

@@ -16,11 +16,13 @@ import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.quorum.state.SnapshotPeriod;
 import dev.cairn.quorum.state.SnapshotTable;
+import dev.cairn.transaction.SnapshotExpiry;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.TemporarySnapshots;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.UndoSnapshots;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.LongSupplier;
@@ -34,6 +36,8 @@ final class SnapshotDesk {
     /// A page fits the answer to an ioctl.
     private static final int PAGE_ROWS = 40;
     static final int RECLAIMED_EXTENTS_PER_STEP = 4096;
+    /// A script may delete its snapshot first, and make the next one so much later.
+    private static final Duration SERIES_GAP_MAX = Duration.ofMinutes(10);
     private static final String NEEDS_FORMAT = "snapshots need format 3: run 'cairn upgrade DIR' first";
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9@_][A-Za-z0-9@_.:+-]{0,63}");
 
@@ -41,6 +45,7 @@ final class SnapshotDesk {
     private final LongSupplier horizon;
     private final SnapshotLeases leases;
     private int lastNrBeforeTerm;
+    private long seriesOpenUntilSeconds = Long.MIN_VALUE;
     private String trouble = "";
 
     SnapshotDesk(ServerState state, LongSupplier horizon, SnapshotLeases leases) {
@@ -125,6 +130,8 @@ final class SnapshotDesk {
         if (obstacle.isPresent()) return refused(obstacle.get());
         info.setNr(state.snapshots().lastNr() + 1).setSeq(horizon.getAsLong()).setFiles(state.totals().inodes())
                 .setOfflineBlocks(state.totals().ofVolume(Total.OFFLINE)).setInoPrefix(freePrefix(info.getName()));
+        info.setInSeries(SnapshotExpiry.formsSeries(info, state.snapshots().all().toList())
+                || (SnapshotExpiry.isManual(info) && info.getCreatedSeconds() <= seriesOpenUntilSeconds));
         draft.emit(ServerEvent.newBuilder().setSnapshotCreated(info));
         draft.pushGrowth();
         return SnapshotsChanged.newBuilder().setSnapshot(info).build();
@@ -149,6 +156,7 @@ final class SnapshotDesk {
         } else if (isOld && found.orElseThrow().getNr() > lastNrBeforeTerm) {
             answer(draft, request, refused("the request was delayed, and snapshot " + delete.getName() + " may be a newer one: try again"));
         } else {
+            if (SnapshotExpiry.isManual(found.orElseThrow())) seriesOpenUntilSeconds = nowSeconds + SERIES_GAP_MAX.toSeconds();
             delete(draft, found.orElseThrow(), request);
         }
     }

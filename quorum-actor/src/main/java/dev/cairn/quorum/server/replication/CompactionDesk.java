@@ -14,6 +14,7 @@ import dev.cairn.quorum.server.decision.WithheldBlocks;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.planner.Occupancy;
 import dev.cairn.replication.planner.Spread;
+import dev.cairn.transaction.SnapshotExpiry;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;

@@ -15,6 +15,7 @@ import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.transaction.SnapshotExpiry;
 import dev.cairn.transaction.UndoSnapshots;
 import java.time.Duration;
 import java.time.Instant;
@@ -190,6 +191,41 @@ class SnapshotHistoryTest {
         assertThat(tick(end)).containsExactlyInAnyOrder("hourly-mine", "monthly-2026-12-01T00", "monthly-2027-01-01T00",
                 "daily-2027-01-01T00", "daily-2027-01-02T00", "hourly-2027-01-01T23", "hourly-2027-01-02T00", "hourly-2027-01-02T01");
         assertThat(tick("2030-01-01T00:00")).hasSize(8).contains("hourly-2027-01-02T01");
+    }
+
+    private List<String> lastingAfterDays(int days) {
+        return SnapshotExpiry.lasting(volume.state.snapshots().all().toList(), Duration.ofDays(days).toSeconds()).stream()
+                .map(SnapshotInfo::getName).toList();
+    }
+
+    @Test
+    void a_single_manual_snapshot_lasts_although_those_of_cairn_come_and_go() {
+        newVolume();
+        schedule(1, 0, 0);
+        tick(Instant.EPOCH);
+        for (var name : List.of("@restore-point.cold", "mirror-b-1", "pulled-b-1", UndoSnapshots.name(Instant.EPOCH, 1))) {
+            change(create(name, 0));
+            change(delete(name, false));
+            change(create(name, 0));
+        }
+        change(create("audit", 0));
+        assertThat(lastingAfterDays(1)).containsExactly("audit");
+        assertThat(lastingAfterDays(36)).containsExactly("mirror-b-1", "pulled-b-1", "audit");
+    }
+
+    @Test
+    void a_script_may_replace_its_snapshot_in_either_order() {
+        var turn = List.of(create("tuesday", 0), delete("monday", false));
+        for (var order : List.of(turn, turn.reversed())) {
+            newVolume();
+            change(create("monday", 0));
+            order.forEach(this::change);
+            volume.restartServer();
+            assertThat(lastingAfterDays(35)).isEmpty();
+            assertThat(lastingAfterDays(36)).containsExactly("tuesday");
+            change(create("retained", Long.MAX_VALUE));
+            assertThat(lastingAfterDays(1)).containsExactly("retained");
+        }
     }
 
     @Test

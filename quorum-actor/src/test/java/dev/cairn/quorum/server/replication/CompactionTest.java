@@ -241,12 +241,12 @@ class CompactionTest {
     void a_snapshot_that_is_no_longer_replaced_is_named() {
         make("4+2", 1, 8);
         perforate(16, 0.35, 1);
-        volume.deleteSnapshot(volume.snapshot(false));
         volume.snapshot(false);
+        volume.deleteSnapshot(volume.snapshot(false) - 1);
         volume.snapshot(true);
         settle();
         assertThat(volume.report().getBlockingSnapshotsList()).isEmpty();
-        volume.nowNanos += Duration.ofDays(9).toNanos();
+        volume.nowNanos += Duration.ofDays(36).toNanos();
         verdict();
         assertThat(volume.report().getBlockingSnapshotsList()).containsExactly("s2");
     }

@@ -31,6 +31,7 @@ import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.planner.Placement;
+import dev.cairn.transaction.SnapshotExpiry;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -130,8 +131,9 @@ public final class PlacedVolume {
     /// Returns its number.
     int snapshot(boolean scheduled) {
         int nr = state.snapshots().lastNr() + 1;
-        draft.emit(ServerEvent.newBuilder().setSnapshotCreated(
-                SnapshotInfo.newBuilder().setNr(nr).setName("s" + nr).setScheduled(scheduled).setCreatedSeconds(seconds())));
+        var info = SnapshotInfo.newBuilder().setNr(nr).setName("s" + nr).setScheduled(scheduled).setCreatedSeconds(seconds());
+        draft.emit(ServerEvent.newBuilder()
+                .setSnapshotCreated(info.setInSeries(SnapshotExpiry.formsSeries(info, state.snapshots().all().toList()))));
         return nr;
     }
 
