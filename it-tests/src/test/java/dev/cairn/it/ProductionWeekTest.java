@@ -19,6 +19,8 @@ import org.junit.jupiter.api.Test;
 @Tag("cluster")
 class ProductionWeekTest {
     private static final int GOOD_DAYS = 6;
+    /// The week's snapshots keep all that the programs write, and the metadata grows at the cost of the data.
+    private static final int FULL_PERCENT = 65;
 
     private Path outside;
 
@@ -33,7 +35,7 @@ class ProductionWeekTest {
 
     @Test
     void whatever_a_point_gives_with_exit_code_0_is_sound() throws IOException {
-        try (var site = ProductionSite.start()) {
+        try (var site = ProductionSite.startFilledTo(FULL_PERCENT)) {
             outside = site.folder("outside");
             passWeek(site, Files.createDirectory(site.mount().resolve("work")));
             site.destroy();
@@ -65,16 +67,14 @@ class ProductionWeekTest {
 
     private void passWeek(ProductionSite site, Path work) throws IOException {
         bash(work, TierPointsTest.BEGIN);
-        // The site has about 80 MiB free, and a week of snapshots keeps all that the programs write.
-        var programs = CompletableFuture.supplyAsync(() -> bash(work, "pause_seconds=1\n" + TierPointsTest.WORK));
+        var programs = CompletableFuture.supplyAsync(() -> bash(work, TierPointsTest.WORK));
         try {
             for (int day = 0; day < GOOD_DAYS; day++) {
-                awaitCommit(site);
+                awaitCommit(site, programs);
                 site.nextDay();
-                System.out.println(site.machines().getFirst().status());
             }
             site.stopAgent();
-            awaitCommit(site);
+            awaitCommit(site, programs);
             // A file in the place of its directory makes each upload of this database fail.
             var copies = site.store.resolve("files/" + Files.getAttribute(work.resolve("delete.db"), "unix:ino"));
             var aside = Files.move(copies, outside.resolve("aside"));
@@ -89,9 +89,11 @@ class ProductionWeekTest {
         }
     }
 
-    private void awaitCommit(ProductionSite site) {
+    private void awaitCommit(ProductionSite site, CompletableFuture<String> programs) {
         var commits = outside.resolve("commits").toFile();
         long before = commits.length();
-        site.await("a new commit", () -> assertThat(commits.length()).isGreaterThan(before + 1));
+        site.await("a new commit", () -> assertThat(programs.isDone() || commits.length() > before + 1).isTrue());
+        System.out.println(site.machines().getFirst().status());
+        assertThat(programs).isNotDone();
     }
 }

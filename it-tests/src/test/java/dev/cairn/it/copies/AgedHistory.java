@@ -62,14 +62,12 @@ final class AgedHistory extends ClusterHistory {
 
     @Override
     void installDisks(List<Machine> members) {
-        int diskBytes = fillsMetadata ? DISK_BYTES * 8 / 5 : DISK_BYTES;
-        IntStream.range(0, DISKS).forEach(i -> install(new OwnedDisk(this, members.get(i % members.size()), diskBytes)));
+        IntStream.range(0, DISKS).forEach(i -> install(new OwnedDisk(this, members.get(i % members.size()), DISK_BYTES)));
     }
 
     @Override
     VolumeGeometry firstSizes() {
-        // The reserve of three mounts would leave less than a third of the smaller size.
-        return VolumeGeometry.newBuilder().setMetadataBlocks(fillsMetadata ? 896 : 512).setDataBlocks(256).build();
+        return VolumeGeometry.newBuilder().setMetadataBlocks(512).setDataBlocks(256).build();
     }
 
     private Optional<CopiesReport> report() {
@@ -202,7 +200,7 @@ final class AgedHistory extends ClusterHistory {
             }
         }
 
-        /// Uses more than a third of the metadata, and waits until the planner makes room for more.
+        /// Writes more metadata than the first size holds, and pauses whenever the planner has to make room. Ends when packing begins.
         void fillMetadata() {
             var state = original.term.state;
             long blocksBefore = state.pools().policy().metadataBlocks();
@@ -214,15 +212,18 @@ final class AgedHistory extends ClusterHistory {
                     long note = Namespace.create(tx, program.directory(tx, "notes/"), name, 0100644, Creator.ROOT, program.now()).ino;
                     Xattrs.set(tx, note, "user.note".getBytes(StandardCharsets.UTF_8), value, 0, false, program.now());
                 });
-            }
-            program.fsync();
-            await("the metadata does not grow", () -> {
-                boolean packs = state.chunks().chunksWithLeavingCopies().stream().anyMatch(chunk -> chunk.leaving().size() == code.width());
-                if (packs) {
+                program.fsync();
+                await("the metadata does not grow", () -> isPacking() || !Placement.isMetadataTight(state.pools()));
+                if (isPacking()) {
                     count("packed chunks");
+                    return;
                 }
-                return packs || !Placement.isMetadataTight(state.pools());
-            });
+            }
+        }
+
+        private boolean isPacking() {
+            return original.term.state.chunks().chunksWithLeavingCopies().stream()
+                    .anyMatch(chunk -> chunk.leaving().size() == code.width());
         }
 
         private static byte[] name(long nr) {

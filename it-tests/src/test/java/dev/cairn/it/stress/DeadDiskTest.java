@@ -38,12 +38,12 @@ class DeadDiskTest {
             site.advance(Duration.ofHours(1));
             // The dead disk's bytes are copied, and then all other disks are verified side by side.
             awaitProtection(site, REACTION.plusSeconds((dead.getUsedBytes() + site.diskBytes()) / DISK_BYTES_PER_SECOND));
-            assertThat(shown(site.status(0))).contains("any one machine", "device-out").doesNotContain("too-few-copies");
+            assertThat(shown(site.status(0))).contains("any one machine", "device-out").doesNotContain("too-few-copies", "compacti");
 
             machine.cairn("device", "replace", dead.getNr(), site.newDisk(machine, site.diskBytes()), machine.mount).orFail();
             site.assertFilesIn(site.mount());
             site.await("the all-clear", () -> assertThat(site.notifications()).contains("resolved: device-out", "resolved: too-few-copies")
-                    .containsOnlyOnce("problem: device-out").doesNotContain("damaged", "repair-stalled"));
+                    .containsOnlyOnce("problem: device-out").doesNotContain("damaged", "repair-stalled", "tier-trouble"));
             assertThat(shown(site.status(0))).contains("any one machine").doesNotContain("device-out");
         }
     }

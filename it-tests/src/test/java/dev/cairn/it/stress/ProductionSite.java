@@ -71,11 +71,16 @@ public final class ProductionSite extends OwnedNodes {
 
     /// Returns a healthy site with its first scrub, snapshots and restore point. Skips the test on a machine that cannot have one.
     public static ProductionSite start() throws IOException {
+        return startFilledTo(FULL_PERCENT);
+    }
+
+    /// The same for a test that needs more room.
+    public static ProductionSite startFilledTo(int fullPercent) throws IOException {
         assumePossible();
         var site = new ProductionSite();
         try {
             site.makeVolume();
-            site.age();
+            site.age(fullPercent);
             site.goLive();
             return site;
         } catch (IOException | RuntimeException | Error e) {
@@ -128,6 +133,10 @@ public final class ProductionSite extends OwnedNodes {
 
     /// The tier gets one file. A month passes, in which the volume fills.
     void age() throws IOException {
+        age(FULL_PERCENT);
+    }
+
+    private void age(int fullPercent) throws IOException {
         order("tier", "key", "new", key);
         run("tier", "add", "--key", key, TIER, store, mount()).orFail();
         addToPolicy("release.after = " + RELEASE_AFTER.toDays() + " days");
@@ -141,7 +150,7 @@ public final class ProductionSite extends OwnedNodes {
         order("scrub", "schedule", "--days", 0, mount());
         clock.advance(RELEASE_AFTER.plusDays(1));
         run("tier", "confirm", "--clock", TIER, mount()).orFail();
-        long usedBytes = Files.getFileStore(mount()).getTotalSpace() * FULL_PERCENT / 100;
+        long usedBytes = Files.getFileStore(mount()).getTotalSpace() * fullPercent / 100;
         agedFiles = AgeingDirectory.age(mount().resolve("aged"), AGED_MEDIAN_BYTES, usedBytes - DOCUMENTS_BYTES);
         documents = AgeingDirectory.populate(mount().resolve("documents"), DOCUMENT_MEDIAN_BYTES, DOCUMENTS_BYTES);
     }

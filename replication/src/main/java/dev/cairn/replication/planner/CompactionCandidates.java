@@ -69,11 +69,9 @@ final class CompactionCandidates {
         return fitting.subList(0, count);
     }
 
-    /// As [#first], for moves that leave a second copy of each block to the snapshots. These copies take at most half of the room that
-    /// would be free without them, and at most `spareBytes` more than now.
-    List<Candidate> affordable(long bytesMin, long freeBytes, long spareBytes) {
-        var wanted = first(bytesMin);
-        long leftBytes = Math.min(spareBytes, (freeBytes - wanted.stream().mapToLong(Candidate::keptBytes).sum()) / 2);
+    /// The drained ones, and the first of the others whose live blocks the budget covers.
+    static List<Candidate> affordable(List<Candidate> wanted, long budgetBytes) {
+        long leftBytes = budgetBytes;
         var chosen = new ArrayList<Candidate>();
         for (var one : wanted) {
             leftBytes -= one.liveBytes;

@@ -1,10 +1,10 @@
 package dev.cairn.replication.planner;
 
-import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.RebuildForecast;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
@@ -24,8 +24,8 @@ import org.jspecify.annotations.NullMarked;
 public final class Occupancy {
     /// Bounds the message of a round.
     private static final int ROUND_CHUNKS_MAX = 4096;
-    /// Moves beside snapshots leave this much of the volume free.
-    private static final int FREE_PERCENT_MIN = 5;
+    /// Moves beside snapshots leave this much of the volume free. At 5 %, a tier takes the volume for nearly full.
+    private static final int FREE_PERCENT_MIN = 7;
     /// The room for a rebuild is low from here on.
     private static final int LOW_FROM_PERCENT = 90;
 
@@ -70,8 +70,7 @@ public final class Occupancy {
         writersBytes = spread.dataCapacityBytes() / 100 * Spares.WRITERS_RESERVE_PERCENT;
         afterLossBytes = spread.layout(Role.DATA).fatalDisks() < 2 ? OptionalLong.empty()
                 : RebuildRoom.capacityBytes(map.devices(), map.policy(), pools, 1);
-        // Metadata grows when a third is in use, and its room is made from a quarter on.
-        var besideMetadata = LongStream.of(0, 4 * pools.metadataUsedBlocks())
+        var besideMetadata = LongStream.of(0, MetadataDemand.expectedBlocks(pools))
                 .map(blocks -> Math.max(blocks, pools.policy().metadataBlocks())).distinct()
                 .map(blocks -> spread.dataCapacityBytes(blocks * Role.METADATA.blockBytes()));
         goalsBytes = Stream.of(besideMetadata, afterLossBytes.stream(),
@@ -112,8 +111,7 @@ public final class Occupancy {
 
     /// The gaps that compaction leaves, so that programs and the moves themselves find blocks.
     private long slackBytes() {
-        long mounts = pools.holders().stream().filter(holder -> holder.kind() == HolderId.Kind.MOUNT).count();
-        return writersBytes + mounts * pools.policy().dataLowMark() * Role.DATA.blockBytes();
+        return writersBytes + MetadataDemand.mountCount(pools) * pools.policy().dataLowMark() * Role.DATA.blockBytes();
     }
 
     /// Whether the occupied chunks miss a goal. Only then does [#compactedBytes] matter.
@@ -144,8 +142,10 @@ public final class Occupancy {
         return spareBytes() > 0;
     }
 
+    /// The shares of the mounts do not count, because `df` on another machine does not show them as free.
     private long spareBytes() {
-        return Placement.isMetadataScarce(pools) ? 0 : totalBytes - usedBytes - totalBytes / 100 * FREE_PERCENT_MIN;
+        return Placement.isMetadataScarce(pools) ? 0
+                : pools.dataFree().blocks() * Role.DATA.blockBytes() - totalBytes / 100 * FREE_PERCENT_MIN;
     }
 
     /// What compaction should do now. Nothing moves for a goal that cannot be reached.
@@ -168,9 +168,30 @@ public final class Occupancy {
         if (!fitsAfterExpiry(goalBytes)) {
             return new Plan(atOnce, List.of(), false, occupiedBytes - candidates(0).gainBytes() <= goalBytes);
         }
-        var chosen = candidates(lastingCount).affordable(wantedBytes, totalBytes - usedBytes, spareBytes());
-        boolean moves = !waits && atOnce.isEmpty() && mayMoveBesideSnapshots();
-        return new Plan(moves ? round(chosen) : atOnce, chosen.stream().map(one -> one.chunk().blocks()).toList(), moves, false);
+        // The replacement of a dead disk brings the room for the next rebuild long before snapshots expire.
+        boolean awaitsDisk = afterLossBytes.equals(OptionalLong.of(goalBytes)) && map.devices().stream().anyMatch(Availability::isOut);
+        var wanted = candidates(lastingCount).first(wantedBytes);
+        var chosen = CompactionCandidates.affordable(wanted, awaitsDisk ? 0 : budgetBytes(wanted));
+        boolean moves = !waits && !awaitsDisk && atOnce.isEmpty() && mayMoveBesideSnapshots();
+        var draining = Stream.concat(chosen.stream(), wanted.stream().filter(one -> isMostlyDrained(one.chunk())))
+                .map(one -> one.chunk().blocks()).distinct().toList();
+        return new Plan(moves ? round(chosen) : atOnce, draining, moves, false);
+    }
+
+    /// How much more may be stored twice: in all, half of the room that would be free otherwise. Earlier rounds may have worked on
+    /// chunks that are not wanted now, as when a damaged file has stayed there.
+    private long budgetBytes(List<CompactionCandidates.Candidate> wanted) {
+        long twiceBlocks = Stream.concat(wanted.stream().map(CompactionCandidates.Candidate::chunk),
+                occupied.stream().filter(this::isMostlyDrained)).distinct().mapToLong(this::keptBlocks).sum();
+        return Math.min(spareBytes(), (totalBytes - usedBytes - twiceBlocks * Role.DATA.blockBytes()) / 2);
+    }
+
+    private boolean isMostlyDrained(Chunk chunk) {
+        return 2 * keptBlocks(chunk) > pools.usedDataBlocks(chunk.blocks());
+    }
+
+    private long keptBlocks(Chunk chunk) {
+        return pools.dataSnapshots().kept().blocksWithin(chunk.blocks().start(), chunk.blocks().end());
     }
 
     private static List<Extent> round(List<CompactionCandidates.Candidate> chosen) {

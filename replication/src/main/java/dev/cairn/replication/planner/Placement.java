@@ -100,7 +100,7 @@ public final class Placement {
 
     private long bytesLackingForMetadata() {
         return !isMetadataTight(pools) ? 0 : neededBytes(Role.DATA) + spread.chunkBytes()
-                - spread.dataCapacityBytes(3 * pools.metadataUsedBlocks() * Role.METADATA.blockBytes());
+                - spread.dataCapacityBytes(MetadataDemand.neededBlocks(pools) * Role.METADATA.blockBytes());
     }
 
     /// The size beyond the operator's reserve. A reserve that the files have outgrown does not take the last free space.
@@ -199,9 +199,9 @@ public final class Placement {
         return spread.shortfallBytes(data, neededBytes(Role.METADATA));
     }
 
-    /// Whether the metadata has outgrown the share that it has. Costs nothing.
+    /// Whether the metadata has outgrown the share that it has. Looks at no chunk.
     public static boolean isMetadataTight(SpacePools pools) {
-        return 3 * pools.metadataUsedBlocks() > pools.policy().metadataBlocks();
+        return MetadataDemand.neededBlocks(pools) > pools.policy().metadataBlocks();
     }
 
     /// Whether less than a quarter of the metadata is free.
@@ -209,11 +209,11 @@ public final class Placement {
         return 4 * pools.metadataFreeBlocks() < pools.policy().metadataBlocks();
     }
 
-    /// A sixteenth of the data up to 64 GiB, at least 1/128 of it, and three times what is in use: a snapshot counts that twice.
+    /// A sixteenth of the data up to 64 GiB, at least 1/128 of it, and at least what the files need.
     static long metadataBlocksWanted(SpacePools pools, Spread spread) {
         long dataBytes = spread.dataCapacityBytes();
         long shareBytes = Math.max(Math.min(dataBytes / 16, 64L << 30), dataBytes / 128);
-        return Math.max(shareBytes / Role.METADATA.blockBytes(), 3 * pools.metadataUsedBlocks());
+        return Math.max(shareBytes / Role.METADATA.blockBytes(), MetadataDemand.neededBlocks(pools));
     }
 
     private Step step(PlanningPass pass) {
@@ -243,7 +243,7 @@ public final class Placement {
         long metadataEnd = pools.end(Role.METADATA);
         if (spread.isAllIn() && !draft.waitsForRoom && !draft.isFull()) {
             var metadata = new MetadataPlacement(draft, spares);
-            metadataEnd = metadata.grow(pools, scarce ? 3 * pools.metadataUsedBlocks() : metadataBlocksWanted(pools, spread));
+            metadataEnd = metadata.grow(pools, scarce ? MetadataDemand.neededBlocks(pools) : metadataBlocksWanted(pools, spread));
             metadata.gather(pieces, health::isRegular);
             if (needsPacking()) {
                 Packing.pack(draft, pools, occupiedData().stream().filter(health::isRegular).toList(),

@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -100,14 +101,20 @@ class CompactionTest {
             if (round.getId() == 0 && version == volume.map.version()) {
                 return;
             }
-            Extent.of(round.getBlocksList()).stream().flatMap(range -> volume.map.chunks(Role.DATA, range).stream()).forEach(part -> {
-                var used = pools.dataFree().outside(part.blocks()).stream()
-                        .flatMap(blocks -> pools.dataSnapshots().kept().outside(blocks).stream()).toList();
-                movedBlocks += write(Extent.blocks(used));
-                used.forEach(this::delete);
-            });
+            Extent.of(round.getBlocksList()).forEach(range -> move(liveIn(range).toList()));
         }
         throw new AssertionError("compaction does not come to rest");
+    }
+
+    private Stream<Extent> liveIn(Extent range) {
+        var live = new ExtentSet(pools.dataFree().outside(range));
+        pools.holders().forEach(holder -> pools.dataShare(holder).toList().forEach(live::exclude));
+        return live.toList().stream().flatMap(blocks -> pools.dataSnapshots().kept().outside(blocks).stream());
+    }
+
+    private void move(List<Extent> blocks) {
+        movedBlocks += write(Extent.blocks(blocks));
+        blocks.forEach(this::delete);
     }
 
     private boolean isRebuiltWithout(int nr) {
@@ -223,6 +230,66 @@ class CompactionTest {
         assertThat(verdict()).isEqualTo(Verdict.FITS);
         assertThat(volume.report().getAwaitedSnapshot()).isEmpty();
         assertThat(isRebuiltWithout(3)).isTrue();
+    }
+
+    @Test
+    void moves_beside_snapshots_do_not_count_on_the_shares_of_other_mounts() {
+        make("2", 1, 9);
+        perforate(64, 0.23, 1);
+        volume.join(RID + 1);
+        volume.join(RID + 2);
+        volume.snapshot(true);
+        verdict();
+        Extent.of(volume.followRound(0).getBlocksList()).forEach(range -> move(liveIn(range).toList()));
+        assertThat(movedBlocks).isPositive();
+        assertThat(volume.state.report().getData().getFree()).as("a tier's alarm").isGreaterThan(pools.policy().dataBlocks() / 20);
+    }
+
+    @Test
+    void chunks_that_a_round_has_nearly_emptied_count_towards_the_half() {
+        make("2", 1, 7);
+        perforate(12, 0.36, 1);
+        long freeBlocks = pools.dataFree().blocks();
+        volume.snapshot(true);
+        for (int rounds = 0; rounds < 4; rounds++) {
+            verdict();
+            var round = volume.followRound(0);
+            // One file in each chunk is damaged, and stays.
+            Extent.of(round.getBlocksList()).forEach(range -> move(liveIn(range).skip(1).toList()));
+            volume.followRound(round.getId());
+            tick(70);
+        }
+        assertThat(movedBlocks).isBetween(1L, freeBlocks / 2);
+    }
+
+    @Test
+    void no_block_is_stored_twice_for_a_second_loss_while_the_dead_disk_awaits_its_replacement() {
+        make("2", 3, 9);
+        order(volume.map.policy().toBuilder().setReservedDisks(1));
+        settle();
+        perforate(12, 0.25, 1);
+        volume.snapshot(true);
+        assertThat(isRebuiltWithout(3)).isTrue();
+        assertThat(movedBlocks).isZero();
+
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(3)).hasRefused()).isFalse();
+        settle();
+        assertThat(movedBlocks).as("when the volume has a disk less for good").isPositive();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"4, 3", "9, 3", "18, 6"})
+    void metadata_grows_before_programs_or_snapshots_meet_the_reserve_of_several_mounts(int disks, int mounts) {
+        make("2", 1, disks);
+        IntStream.range(1, mounts).forEach(nr -> volume.join(RID + nr));
+        long stepBytes = volume.totalBytes(Role.METADATA) / 32;
+        for (int step = 0; step < 16; step++) {
+            volume.useMetadata(stepBytes);
+            assertThat(pools.metadataMissingForSnapshot(mounts)).as("step %d", step).isNotPositive();
+            volume.snapshot(true);
+            assertThat(pools.metadataLow(mounts)).isFalse();
+            volume.settle();
+        }
     }
 
     @Test

@@ -128,6 +128,12 @@ public final class PlacedVolume {
         blocks.forEach(extent -> pools.useData(MOUNT, extent));
     }
 
+    /// A further mount joins, and gets its full shares.
+    void join(long rid) {
+        draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid).setNodeId("mount")));
+        draft.refill(rid, true, true, 0);
+    }
+
     /// Returns its number.
     int snapshot(boolean scheduled) {
         int nr = state.snapshots().lastNr() + 1;
@@ -156,7 +162,7 @@ public final class PlacedVolume {
     public void tick() {
         draft.take();
         nowNanos += ServerSettings.DEFAULT.tick().toNanos();
-        maps.settled(RID, map.version());
+        state.mounts().keySet().forEach(rid -> maps.settled(rid, map.version()));
         maps.tick(draft);
         copies.tick(draft, nowNanos);
         placement.tick(draft);
@@ -201,7 +207,7 @@ public final class PlacedVolume {
 
     /// @return whether there was a job
     boolean runJob() {
-        maps.settled(RID, map.version());
+        state.mounts().keySet().forEach(rid -> maps.settled(rid, map.version()));
         nowNanos += ServerSettings.DEFAULT.tick().toNanos();
         var job = copies.claim(RID, nowNanos);
         job.ifPresent(one -> copies.ended(draft, RID,

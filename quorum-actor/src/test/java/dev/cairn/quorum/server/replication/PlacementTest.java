@@ -496,7 +496,8 @@ class PlacementTest {
         volume.useMetadata(190 * MIB);
         volume.settle();
 
-        assertThat(volume.totalBytes(Role.METADATA)).isBetween(600 * MIB, 616 * MIB);
+        // Three times the 200 MiB in use, and 9/64 of the space for the reserve and the mount's share.
+        assertThat(volume.totalBytes(Role.METADATA)).isBetween(698 * MIB, 714 * MIB);
         assertThat(volume.totalBytes(Role.DATA)).isLessThan(data);
     }
 
