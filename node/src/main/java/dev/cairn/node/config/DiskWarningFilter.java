@@ -4,9 +4,6 @@ import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.filter.Filter;
 import ch.qos.logback.core.spi.FilterReply;
-import dev.cairn.block.Disk;
-import dev.cairn.block.FarLabel;
-import dev.cairn.block.LocalDevice;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -18,7 +15,7 @@ import org.jspecify.annotations.NullMarked;
 @NullMarked
 final class DiskWarningFilter extends Filter<ILoggingEvent> {
     private static final Duration REPEAT_AFTER = Duration.ofHours(1);
-    private static final Set<String> LOGGERS = Set.of(Disk.class.getName(), FarLabel.class.getName(), LocalDevice.class.getName());
+    private static final Set<String> LOGGERS = Set.of("dev.cairn.block.Disk", "dev.cairn.block.FarLabel", "dev.cairn.block.LocalDevice");
 
     private final Map<String, Long> passedAtMillis = new HashMap<>();
 
