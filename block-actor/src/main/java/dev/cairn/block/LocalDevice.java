@@ -2,6 +2,7 @@ package dev.cairn.block;
 
 import dev.cairn.linux.DiskCalls;
 import dev.cairn.linux.Libc;
+import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Path;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -14,6 +15,7 @@ import org.slf4j.LoggerFactory;
 /// for itself, finds it in use.
 public final class LocalDevice implements BlockDevice {
     private static final Logger LOG = LoggerFactory.getLogger(LocalDevice.class);
+    private static final MemorySegment UNUSED_BYTE = Arena.global().allocate(1);
 
     /// How a device is opened.
     public enum Mode {
@@ -283,8 +285,23 @@ public final class LocalDevice implements BlockDevice {
     public void write(long offset, MemorySegment from) throws DeviceException {
         check("write", offset, from);
         if (claim != null) claim.check();
+        if (!shared && stat.isBlockDevice()) readAheadForPartialPage(offset, offset + from.byteSize());
         if (!shared || DirectTransfer.isAligned(offset, from)) transferOut(offset, from);
         else DirectTransfer.write(offset, from, this::transferIn, this::transferOut);
+    }
+
+    /// Linux reads a page before it writes a part of it, and does so without read-ahead. With parity, each small commit begins the next
+    /// page, and would wait for a seek on all its disks. A read of that page lets Linux see the sequence.
+    private void readAheadForPartialPage(long offset, long end) throws DeviceException {
+        long lastPage = end - end % DeviceLabel.DATA_BLOCK_BYTES;
+        if (lastPage == end || lastPage < offset) return;
+        enter();
+        try {
+            // The write meets any error of this page itself.
+            var _ = Libc.preadNoWait(fd, UNUSED_BYTE, 1, lastPage);
+        } finally {
+            leave();
+        }
     }
 
     /// The counterpart of [#transferIn].

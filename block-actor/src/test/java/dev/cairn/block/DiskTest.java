@@ -15,6 +15,7 @@ import java.lang.foreign.Arena;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.FutureTask;
@@ -71,6 +72,21 @@ class DiskTest {
                 assertThat(ChildProcess.run(List.of("blockdev", "--getbsz", disk.toString()), within).output()).isEqualTo("4096\n");
             }
         }
+    }
+
+    @Test
+    void few_of_the_fragments_in_consecutive_pages_make_the_disk_read() throws Exception {
+        attach(512);
+        var readCounters = new HashSet<String>();
+        try (var device = LocalDevice.open(disk, READ_WRITE, 4096)) {
+            for (long page = 1100; page < 1160; page++) {
+                device.write(page * 4096, Arena.ofAuto().allocate(1024));
+                // The device's own counters include the reads of udev.
+                Files.readAllLines(Path.of("/proc/thread-self/io")).stream().filter(line -> line.startsWith("read_bytes"))
+                        .forEach(readCounters::add);
+            }
+        }
+        assertThat(readCounters).hasSizeBetween(1, 20);
     }
 
     @Test
