@@ -14,6 +14,7 @@ import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.Comparator;
@@ -26,6 +27,8 @@ import java.util.stream.Stream;
 /// Changes the machines, disks and copies of a cluster. Copies move in the background, beside the steps that follow.
 final class CopySteps {
     private static final int MIB = 1 << 20;
+    /// Each round of a conversion waits for the planner, for the map to settle, and for a verification.
+    private static final Duration ROUND = Duration.ofSeconds(5);
     private static final Map<String, String> NEXT_FORM = Map.of("2", "2+1", "2+1", "3", "3", "2");
 
     private CopySteps() {}
@@ -34,18 +37,22 @@ final class CopySteps {
         return (OwnedNodes) run.nodes;
     }
 
+    /// A round converts half of the free space. From two replicas to 2+1 it frees a third of that, so the next round is a sixth larger.
+    private static long conversionRounds(Run run) throws IOException {
+        double leftBytes = nodes(run).copies().getConversion().getBytesLeft();
+        double roundBytes = Math.max(MIB, Files.getFileStore(run.nodes.mount(0)).getUsableSpace() / 2);
+        return (long) Math.ceil(Math.log1p(leftBytes / roundBytes / 6) / Math.log1p(1.0 / 6));
+    }
+
     /// Returns when all machines run and no copy moves. A step that harms a node or a disk begins with this.
     static void makeWhole(Run run) throws IOException {
         if (!(run.nodes instanceof OwnedNodes nodes) || !nodes.isCluster()) {
             return;
         }
         comeBack(run);
-        long unconvertedBytes = nodes.copies().getConversion().getBytesLeft();
-        Run.awaiting("all copies").untilAsserted(() -> {
+        Run.awaiting("all copies").atMost(Run.WAIT_MAX.plus(ROUND.multipliedBy(conversionRounds(run)))).untilAsserted(() -> {
             var copies = nodes.copies();
-            // A full volume converts in dozens of small rounds. The simulation follows them to the end, and this test sees the first.
-            boolean advanced = copies.hasConversion() && copies.getConversion().getBytesLeft() < unconvertedBytes;
-            if (copies.getLacksRoom() || copies.getConversion().getWaitsFor().equals("room") || advanced) {
+            if (copies.getLacksRoom() || copies.getConversion().getWaitsFor().equals("room")) {
                 SpaceSteps.makeRoom(run);
             }
             assertThat(copies.getDevicesList()).extracting(ClusterDevice::getState).as("%s", copies).containsOnly("in");

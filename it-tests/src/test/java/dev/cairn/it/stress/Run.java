@@ -30,6 +30,7 @@ import org.awaitility.core.ConditionFactory;
 ///
 /// The model covers the directory `tree`. A step that needs files of its own makes them in `side`, and removes them.
 final class Run implements AutoCloseable {
+    static final Duration WAIT_MAX = Duration.ofMinutes(3);
     static final int BLOCK = 4096;
     private static final int REPORTED_STEPS = 25;
 
@@ -202,7 +203,7 @@ final class Run implements AutoCloseable {
 
     static ConditionFactory awaiting(String what) {
         return Awaitility.await(what).pollInSameThread().dontCatchUncaughtExceptions().pollDelay(Duration.ZERO)
-                .pollInterval(Duration.ofMillis(50)).atMost(Duration.ofMinutes(3));
+                .pollInterval(Duration.ofMillis(50)).atMost(WAIT_MAX);
     }
 
     @Override
