@@ -15,7 +15,10 @@ import org.slf4j.LoggerFactory;
 /// for itself, finds it in use.
 public final class LocalDevice implements BlockDevice {
     private static final Logger LOG = LoggerFactory.getLogger(LocalDevice.class);
-    private static final MemorySegment UNUSED_BYTE = Arena.global().allocate(1);
+    /// A hard disk reads so much in a tenth of a seek.
+    private static final int READ_AHEAD_BYTES = 128 << 10;
+    /// Nobody looks at these bytes, so all threads share them.
+    private static final MemorySegment READ_AHEAD_SINK = Arena.global().allocate(READ_AHEAD_BYTES);
 
     /// How a device is opened.
     public enum Mode {
@@ -285,20 +288,20 @@ public final class LocalDevice implements BlockDevice {
     public void write(long offset, MemorySegment from) throws DeviceException {
         check("write", offset, from);
         if (claim != null) claim.check();
-        if (!shared && stat.isBlockDevice()) readAheadForPartialPage(offset, offset + from.byteSize());
+        if (readsStreamsExactly) readAheadForPartialPage(offset, offset + from.byteSize());
         if (!shared || DirectTransfer.isAligned(offset, from)) transferOut(offset, from);
         else DirectTransfer.write(offset, from, this::transferIn, this::transferOut);
     }
 
     /// Linux reads a page before it writes a part of it, and does so without read-ahead. With parity, each small commit begins the next
-    /// page, and would wait for a seek on all its disks. A read of that page lets Linux see the sequence.
+    /// page, and would wait for a seek on all its disks. Linux's own read-ahead would read megabytes behind a stream's end.
     private void readAheadForPartialPage(long offset, long end) throws DeviceException {
         long lastPage = end - end % DeviceLabel.DATA_BLOCK_BYTES;
         if (lastPage == end || lastPage < offset) return;
         enter();
         try {
             // The write meets any error of this page itself.
-            var _ = Libc.preadNoWait(fd, UNUSED_BYTE, 1, lastPage);
+            var _ = Libc.preadNoWait(writeBackFd, READ_AHEAD_SINK, READ_AHEAD_BYTES - lastPage % READ_AHEAD_BYTES, lastPage);
         } finally {
             leave();
         }

@@ -79,6 +79,7 @@ class DiskTest {
         attach(512);
         var readCounters = new HashSet<String>();
         try (var device = LocalDevice.open(disk, READ_WRITE, 4096)) {
+            device.readStreamsExactly();
             for (long page = 1100; page < 1160; page++) {
                 device.write(page * 4096, Arena.ofAuto().allocate(1024));
                 // The device's own counters include the reads of udev.
