@@ -51,6 +51,8 @@ final class CopyDesk {
     /// A tick looks at so many missing extents, and clears as many.
     static final int EXTENTS_PER_TICK = 4096;
     private static final int DROPS_PER_TICK = 4096;
+    /// Each drop is a barrier of the journal, during which the server answers nobody. So drops are gathered while jobs run.
+    private static final int TICKS_BETWEEN_DROPS = 40;
     private static final int CANDIDATES_MAX = 16;
     /// Each gap between files would split a missing set, and an old volume has millions. That ends at so many extents in all.
     static final int SPLIT_EXTENTS_MAX = 1 << 14;
@@ -82,6 +84,7 @@ final class CopyDesk {
     private final Map<Copy, Trouble> troubles = new TreeMap<>();
     private List<Copy> queue = List.of();
     private long queueAgeTicks;
+    private long ticksUntilDrop;
     /// The next tick looks for free blocks from this copy and block on. Null: from the first copy.
     private Copy sweepCopy;
     private long sweepBlock;
@@ -179,6 +182,7 @@ final class CopyDesk {
         troubles.keySet().retainAll(maps.map().missing().keySet());
         draft.dataChoice.avoid(troubles.keySet().stream().map(Copy::device).collect(Collectors.toSet()));
         queueAgeTicks++;
+        ticksUntilDrop--;
         for (var copy : sweep(draft)) {
             var remnants = draft.hasRoom() ? FragmentRules.remnants(maps.map(), copy, state.pools().dataFree()) : List.<CopyBlocks>of();
             if (!remnants.isEmpty()) {
@@ -511,7 +515,7 @@ final class CopyDesk {
 
     /// Drops the leaving copies that the [DropRule] approves.
     void dropLeaving(DecisionDraft draft, VerificationDesk verification) {
-        if (maps.map().chunksWithLeavingCopies().isEmpty() || !draft.hasRoom()) {
+        if (maps.map().chunksWithLeavingCopies().isEmpty() || !draft.hasRoom() || (ticksUntilDrop > 0 && !jobs.isEmpty())) {
             return;
         }
         long settled = maps.settledVersion();
@@ -528,6 +532,7 @@ final class CopyDesk {
             }
         }
         if (change.getChunksCount() > 0) {
+            ticksUntilDrop = change.getChunksCount() < DROPS_PER_TICK ? TICKS_BETWEEN_DROPS : 0;
             maps.change(draft, change);
         }
     }

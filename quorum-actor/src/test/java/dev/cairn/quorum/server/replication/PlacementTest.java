@@ -137,6 +137,24 @@ class PlacementTest {
         assertThat(volume.report().getDevices(0).getPlacedBytes()).isZero();
     }
 
+    @Test
+    void a_running_rebuild_holds_up_the_server_for_drops_only_every_twenty_seconds() {
+        var volume = cluster("b", "c", "d", "e");
+        volume.fill(0.6);
+        volume.setOut(0, true);
+        volume.order(ManageCopies.newBuilder().addRemove(0));
+        volume.plan();
+        int ticksWithDrops = 0;
+        for (int second = 0; second < 15; second++) {
+            volume.runJob();
+            assertThat(volume.copies.claim(PlacedVolume.RID, volume.nowNanos)).isPresent();
+            int leaving = volume.map.chunksWithLeavingCopies().size();
+            volume.tick();
+            ticksWithDrops += volume.map.chunksWithLeavingCopies().size() < leaving ? 1 : 0;
+        }
+        assertThat(ticksWithDrops).isOne();
+    }
+
     private static long freeBytesWithTwoCopies(PlacedVolume volume) {
         return volume.map.chunks(Role.DATA).stream().filter(chunk -> chunk.copies().stream().filter(volume.map::isIn).count() == 2)
                 .mapToLong(chunk -> volume.state.pools().freeBlocks(Role.DATA, chunk.blocks())).sum() * Role.DATA.blockBytes();
