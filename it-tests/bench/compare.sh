@@ -206,6 +206,8 @@ node_pids() {
 }
 
 trap '[ ! -d "$running" ] || stop; rm -rf --one-file-system "$work"' EXIT
+# timeout(1) sends its signal twice, and the second one would end the clean-up.
+trap 'trap "" TERM; exit 143' TERM
 cc -O2 -o "$work/fsbench" "$here/fsbench.c"
 cc -O2 -o "$work/views" "$here/views.c"
 

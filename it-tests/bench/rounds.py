@@ -9,6 +9,7 @@ import math
 import os
 import re
 import shutil
+import signal
 import statistics
 import subprocess
 import sys
@@ -265,6 +266,7 @@ def main() -> None:
     columns = [Column(*line.split("\t")) for line in (options.work / "columns").read_text().splitlines()]
     print(f"rounds count from 1, with phases of {options.seconds} s and streams of {options.mib} MiB; "
           f"Linux {os.uname().release}, {os.cpu_count()} CPUs")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped: the tables have only the rounds so far"))
     try:
         measure(columns, options)
     finally:
