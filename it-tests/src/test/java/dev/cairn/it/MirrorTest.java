@@ -158,6 +158,54 @@ class MirrorTest {
     }
 
     @Test
+    void a_file_that_changes_after_its_comparison_does_not_pass_for_the_sources() throws IOException {
+        pull();
+        deleteSnapshot(sites.target, "pulled-");
+        kill(PullObserver.Step.FETCHING, 0);
+        var writer = TwoSites.runAt(PullObserver.Step.FETCHING, 0, () -> sites.shell("echo late 1<>target/copy/large"));
+        assertThatThrownBy(() -> sites.pull(mirror, writer, () -> sites.connect(in -> in)))
+                .hasMessageContainingAll("copy/large", "stop the programs");
+        assertThat(TwoSites.snapshots(sites.target, "before-resync-")).as("both attempts have begun with the same files").hasSize(1);
+        pull();
+        assertThat(sites.shell("head -qc 4 target/.snapshots/before-resync-*/copy/large | grep -ac late")).isEqualTo("1");
+    }
+
+    @Test
+    void the_way_back_and_a_lost_base_leave_the_targets_offline_files_offline() throws Exception {
+        try (var tiered = new TieredVolume(sites.dir, 9, new MemoryBucket())) {
+            tiered.change("noise 600001 >film");
+            tiered.archive();
+            sites.shell("rm -r source/*; cp -a %s source".formatted(sites.dir.resolve("9/plain/film")));
+            mirror = tiered.mount;
+            assertThat(tryPull("--resync").orFail().out()).contains("\"content_bytes\": 0,");
+            deleteSnapshot(sites.source, "");
+            assertThat(tryPull().orFail().out()).contains("\"content_bytes\": 0,");
+            assertThat(tiered.agent.stat("film").getOnlineBlocks()).isZero();
+            sites.shell("echo changed 1<>source/film; echo longer >>source/film");
+            pull("--resync");
+        }
+    }
+
+    @Test
+    void a_mirror_is_no_source_before_its_promotion() throws IOException {
+        pull("--name", "far");
+        sites.shell("echo newer >source/newer");
+        sites.served = mirror;
+        mirror = sites.source;
+        Scratch.refused(tryPull("--resync"), "mirror far", "promote it first");
+        assertThat(sites.source.resolve("newer")).exists();
+        assertThat(sites.cairn("mirror", "status", sites.source).orFail().out()).doesNotContain("from host");
+    }
+
+    @Test
+    void neither_a_mistyped_target_nor_a_drill_disturbs_the_pulls() throws IOException {
+        pull("--name", "far");
+        Scratch.refused(sites.overSsh("mirror", "pull", "host:" + sites.served, mirror.resolve("photos/copy")), "mirror far");
+        var drill = TwoSites.runAt(PullObserver.Step.LISTING, 0, () -> sites.cairn("mirror", "promote", "--dry-run", mirror).orFail());
+        sites.pull(mirror, drill, () -> sites.connect(in -> in));
+    }
+
+    @Test
     void a_verification_finds_what_no_diff_shows() throws IOException {
         kill(PullObserver.Step.ATTACHING, 0);
         sites.shell("find target/.cairn -size +1M -type f -exec sh -c 'echo rot 1<>$0' {} ';'");

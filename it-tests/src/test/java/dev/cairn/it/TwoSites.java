@@ -108,13 +108,19 @@ final class TwoSites implements AutoCloseable {
     }
 
     static PullObserver killAt(PullObserver.Step fatal, int count) {
+        return runAt(fatal, count, () -> {
+            throw new Killed();
+        });
+    }
+
+    static PullObserver runAt(PullObserver.Step chosen, int count, Runnable action) {
         return new PullObserver() {
             private int left = count;
 
             @Override
             public void progress(PullObserver.Step step, long done, long total) {
-                if (step == fatal && left-- == 0) {
-                    throw new Killed();
+                if (step == chosen && left-- == 0) {
+                    action.run();
                 }
             }
 

@@ -1,6 +1,7 @@
 package dev.cairn.maintenance.mirror;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.maintenance.compare.ContentDigest;
@@ -10,6 +11,7 @@ import dev.cairn.maintenance.compare.Pipeline;
 import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.SnapshotInfo;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -37,13 +39,15 @@ final class ChunkRequester {
     record EndOfFile(Transfer transfer, long skippedBytes) implements Expected {}
 
     private final MirrorTarget target;
+    private final @Nullable SnapshotInfo former;
     private final FrameWriter out;
     private final Pipeline<Expected> receiver;
-    private final MemorySegment buffer = Arena.ofAuto().allocate(FrameRules.CHUNK_BYTES);
+    private final MemorySegment buffer = Arena.ofAuto().allocate(FrameRules.CHUNK_BYTES, Sizes.BLOCK_BYTES);
     private long announced;
 
-    ChunkRequester(MirrorTarget target, FrameWriter out, Pipeline<Expected> receiver) {
+    ChunkRequester(MirrorTarget target, @Nullable SnapshotInfo former, FrameWriter out, Pipeline<Expected> receiver) {
         this.target = target;
+        this.former = former;
         this.out = out;
         this.receiver = receiver;
     }
@@ -60,8 +64,7 @@ final class ChunkRequester {
                 var file = resumes && Files.exists(target.staging.stale(entry)) ? target.staging.stale(entry) : finished;
                 var transfer = new Transfer(TreePaths.text(entry.getPath()), entry.getIno(), wanted.getMode(), wanted.getSize(),
                         entry.getOrigin() == MirrorEntry.Origin.NEW, file, finished);
-                try (var held = transfer.isNew ? null : tree.open(TreePaths.text(entry.getBasis()), HeldFile.REGULAR);
-                     var basis = held == null ? null : new FileHandle(held.path(), Libc.O_NOATIME);
+                try (var basis = transfer.isNew ? null : openBasis(tree, TreePaths.text(entry.getBasis()));
                      var staged = resumes && Files.exists(file) ? new FileHandle(file, Libc.O_RDWR) : null) {
                     announce(new EndOfFile(transfer, request(transfer, plan, staged, basis)));
                 }
@@ -70,6 +73,18 @@ final class ChunkRequester {
         } finally {
             // The receiver hears of a failure only after the answers that it was told to expect.
             out.flush();
+        }
+    }
+
+    /// Only a snapshot's reader can leave a file offline, and the offline files may be many times larger than the volume.
+    private FileHandle openBasis(ConfinedTree live, String path) throws IOException {
+        try (var file = live.open(path, HeldFile.REGULAR)) {
+            if (former == null || target.volume.live.stat(file.status().ino()).getOfflineBlocks() == 0) {
+                return new FileHandle(file.path(), Libc.O_NOATIME);
+            }
+        }
+        try (var saved = target.in(former, ""); var tree = new ConfinedTree(saved.top); var file = tree.open(path, HeldFile.REGULAR)) {
+            return new FileHandle(file.path(), FileHandle.UNCACHED);
         }
     }
 

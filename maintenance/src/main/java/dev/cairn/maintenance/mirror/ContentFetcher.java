@@ -11,6 +11,7 @@ import dev.cairn.maintenance.compare.Pipeline;
 import dev.cairn.maintenance.compare.Sequence;
 import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.UnreadableFile;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -54,9 +55,11 @@ final class ContentFetcher {
     }
 
     /// Returns the bytes of contents that have travelled.
-    long fetch(SourceLink link, FrameWriter out, long totalBytes) throws IOException {
+    ///
+    /// @param former has the directory's present files; null if there are none
+    long fetch(SourceLink link, FrameWriter out, @Nullable SnapshotInfo former, long totalBytes) throws IOException {
         try (var expected = new Pipeline<ChunkRequester.Expected>("cairn-mirror-ask", REQUESTS_AHEAD,
-                into -> new ChunkRequester(target, out, into).run())) {
+                into -> new ChunkRequester(target, former, out, into).run())) {
             try {
                 receiveAll(expected, totalBytes);
             } catch (IOException | RuntimeException | Error e) {

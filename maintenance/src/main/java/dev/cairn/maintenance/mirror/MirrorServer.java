@@ -39,9 +39,11 @@ public final class MirrorServer {
     /// @param served the directory as the command line names it
     /// @param advice completes the commands in a message
     public boolean serve(String served, UnaryOperator<String> advice) throws IOException {
-        out.send(MirrorFrame.newBuilder().setHello(MirrorFrame.Hello.newBuilder().setProtocol(FrameRules.PROTOCOL)
-                .setFsid(volume.fsid()).setServed(TreePaths.bytes(served)).setPath(TreePaths.bytes(path))));
         try {
+            // After the greeting, the other side would record its directory as a mirror.
+            requireNoMirror();
+            out.send(MirrorFrame.newBuilder().setHello(MirrorFrame.Hello.newBuilder().setProtocol(FrameRules.PROTOCOL)
+                    .setFsid(volume.fsid()).setServed(TreePaths.bytes(served)).setPath(TreePaths.bytes(path))));
             var first = in.expect(MirrorFrame.BodyCase.BEGIN);
             var begin = first.getBegin();
             if (begin.hasVerify()) {
@@ -54,6 +56,15 @@ public final class MirrorServer {
         } catch (IOException e) {
             out.send(MirrorFrame.newBuilder().setFailure(advice.apply(Reason.of(e))));
             return false;
+        }
+    }
+
+    /// A copy of a mirror would lack the projects, the retention and the top's owner, and might catch a plan half applied.
+    private void requireNoMirror() throws IOException {
+        var mirror = MirrorTarget.unpromotedAround(volume, path);
+        if (mirror != null) {
+            throw new IOException("the directory belongs to mirror %s, which pulls from %s: check the direction, or promote it first"
+                    .formatted(mirror.getName(), mirror.getSource()));
         }
     }
 

@@ -56,9 +56,20 @@ public final class MirrorTarget implements AutoCloseable {
 
     /// Opens a directory, which need not be a mirror yet, for one command at a time.
     public static MirrorTarget lock(MirrorVolume volume, String path) throws IOException {
+        return open(volume, path, true);
+    }
+
+    /// Opens a directory for a command that changes nothing, and so may run beside a pull.
+    public static MirrorTarget inspect(MirrorVolume volume, String path) throws IOException {
+        return open(volume, path, false);
+    }
+
+    private static MirrorTarget open(MirrorVolume volume, String path, boolean locks) throws IOException {
         var target = new MirrorTarget(volume, path);
         try {
-            target.staging.lock();
+            if (locks) {
+                target.staging.lock();
+            }
             target.load();
             return target;
         } catch (IOException e) {
@@ -74,6 +85,18 @@ public final class MirrorTarget implements AutoCloseable {
     /// Null for a source's record, and if the directory has been deleted.
     public static @Nullable String pathOf(MirrorVolume volume, MirrorRecord record) throws IOException {
         return MirrorRules.isTarget(record) ? MirrorVolume.findPath(volume.live, record.getDir(), _ -> true) : null;
+    }
+
+    /// Returns the mirror that has this path, from its first change by a pull until its promotion, or null. The path need not exist.
+    public static @Nullable MirrorRecord unpromotedAround(MirrorVolume volume, String path) throws IOException {
+        for (var known : volume.records()) {
+            boolean isPulled = known.getPhase() != MirrorRecord.Phase.PROMOTED && (known.hasHeld() || known.hasPending());
+            var dir = isPulled ? pathOf(volume, known) : null;
+            if (dir != null && TreePaths.relative(dir, path) != null) {
+                return known;
+            }
+        }
+        return null;
     }
 
     /// Adds what only the target knows.
@@ -164,9 +187,8 @@ public final class MirrorTarget implements AutoCloseable {
         }
     }
 
-    /// Describes the first difference from the last pull's snapshot, or returns null. Each pull sets the top's own attributes anew.
-    @Nullable String foreignChange(Predicate<DiffSnapshotsReply.Row> isOwn) throws IOException {
-        var snapshot = heldSnapshot();
+    /// Describes the first difference from the snapshot, or returns null. Each pull sets the top's own attributes anew.
+    @Nullable String foreignChange(@Nullable SnapshotInfo snapshot, Predicate<DiffSnapshotsReply.Row> isOwn) throws IOException {
         var found = new ArrayList<DiffSnapshotsReply.Row>();
         if (snapshot != null) {
             volume.diff(DiffSnapshots.newBuilder().setFromNr(snapshot.getNr()), path, row -> {
@@ -183,7 +205,7 @@ public final class MirrorTarget implements AutoCloseable {
 
     /// Needs no lock, because a pull changes the record before it changes the directory.
     private @Nullable String changeWhileIdle() throws IOException {
-        var change = record.getPhase() == MirrorRecord.Phase.IDLE ? foreignChange(_ -> false) : null;
+        var change = record.getPhase() == MirrorRecord.Phase.IDLE ? foreignChange(heldSnapshot(), _ -> false) : null;
         return change != null && volume.records().contains(record) ? change : null;
     }
 
@@ -236,8 +258,8 @@ public final class MirrorTarget implements AutoCloseable {
             for (MirrorEntry entry; (entry = plan.nextEntry()) != null; ) {
                 listed.put(TreePaths.join(path, TreePaths.text(entry.getPath())), "");
             }
-            return foreignChange(row -> row.getWhat() == DiffSnapshotsReply.What.REMOVED ? detached.covers(TreePaths.text(row.getPath()))
-                    : listed.get(TreePaths.text(row.getPath())) != null);
+            return foreignChange(heldSnapshot(), row -> row.getWhat() == DiffSnapshotsReply.What.REMOVED
+                    ? detached.covers(TreePaths.text(row.getPath())) : listed.get(TreePaths.text(row.getPath())) != null);
         }
     }
 

@@ -9,6 +9,7 @@ import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.MirrorMoment;
 import dev.cairn.proto.MirrorPulled;
 import dev.cairn.proto.MirrorRecord;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.UnreadableFile;
 import dev.cairn.text.Reason;
 import java.io.IOException;
@@ -110,18 +111,18 @@ public final class Pull {
         FrameRules.require(trustsDirectory || offer.getListsAll(), "it has only changes, and the mirror has no base");
         FrameRules.require(skippable.containsAll(offer.getSkippedList()), "it skips a file unasked");
         explain(offer);
+        var former = trustsDirectory ? target.heldSnapshot() : target.isEmpty() ? null : saveFormerFiles();
         var plan = receivePlan(in, offer.getListsAll());
         var fetcher = new ContentFetcher(target, in, observer);
-        result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, plan.dataBytes()));
+        result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, former, plan.dataBytes()));
         var unreadable = fetcher.unreadable(maySkipMore ? MirrorRules.SKIPPED_MAX - offer.getSkippedCount() : 0);
         if (!unreadable.isEmpty()) {
             skippable = Stream.concat(offer.getSkippedList().stream(), unreadable.stream()).toList();
             return false;
         }
         requireKnownContents();
-        if (!trustsDirectory && !target.isEmpty()) {
-            var saved = volume.createSnapshot("before-resync-" + record.getName() + "-" + nextSnapshotNr());
-            observer.note("snapshot " + saved.getName() + " has the directory's former files, until you delete it");
+        if (!trustsDirectory) {
+            requireAsCompared(former);
         }
         listSkipped(offer);
         moment.setSnapshot(offer.getSnapshot()).setTop(MetadataWriter.accessOf(plan.top())).addAllSkipped(offer.getSkippedList())
@@ -132,6 +133,32 @@ public final class Pull {
         confirm(in, out);
         result.setComparedAll(offer.getListsAll()).setSkippedFiles(offer.getSkippedCount());
         return true;
+    }
+
+    /// The snapshot of an interrupted attempt serves again, so that a timer's attempts do not use up the volume's snapshots.
+    private SnapshotInfo saveFormerFiles() throws IOException {
+        var prefix = "before-resync-" + target.record().getName() + "-";
+        int heldNr = target.record().getHeld().getLocalNr();
+        var saved = volume.snapshots().reversed().stream()
+                .filter(snapshot -> snapshot.getNr() > heldNr && snapshot.getName().matches(prefix + "[0-9]+")).findFirst().orElse(null);
+        if (saved == null || target.foreignChange(saved, _ -> false) != null) {
+            saved = volume.createSnapshot(prefix + nextSnapshotNr());
+        }
+        observer.note("snapshot " + saved.getName() + " has the directory's former files, until you delete it");
+        return saved;
+    }
+
+    /// A former source is open to its programs. A file that one of them changes after its comparison would pass for the source's.
+    ///
+    /// @param former null if the directory was empty
+    private void requireAsCompared(@Nullable SnapshotInfo former) throws IOException {
+        if (former != null && volume.snapshot(former.getName()) == null) {
+            throw new IOException("snapshot " + former.getName() + " was deleted during the pull: pull again");
+        }
+        var change = former == null && !target.isEmpty() ? "a file was created" : target.foreignChange(former, _ -> false);
+        if (change != null) {
+            throw new IOException(change + " during the pull: stop the programs that write to the directory, and repeat the command");
+        }
     }
 
     private void listSkipped(MirrorFrame.Offer offer) throws IOException {

@@ -237,10 +237,11 @@ final class MirrorCommand extends Cairn.Group {
         public void run() throws IOException {
             var path = locate(this, dir);
             try (var volume = new MirrorVolume(path.root())) {
-                if (!mirrorAround(volume, path).equals(fromRoot(path))) {
+                var top = mirrorAround(volume, path);
+                if (!top.equals(fromRoot(path))) {
                     throw new CommandFailure(path.live() + " is only a part of a mirror: name the mirror's own directory");
                 }
-                try (var target = MirrorTarget.lock(volume, fromRoot(path))) {
+                try (var target = dryRun.wanted ? MirrorTarget.inspect(volume, top) : MirrorTarget.lock(volume, top)) {
                     var promotion = new Promotion(target, snapshot, acceptsPartial);
                     var moment = promotion.check();
                     print("moment     %s of %s", Instant.ofEpochSecond(moment.getCreatedSec()), target.record().getSource());

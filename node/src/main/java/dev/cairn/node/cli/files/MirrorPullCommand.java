@@ -6,6 +6,7 @@ import dev.cairn.maintenance.mirror.MirrorVolume;
 import dev.cairn.maintenance.mirror.Pull;
 import dev.cairn.maintenance.mirror.SourceAddress;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.cli.VolumePath;
 import dev.cairn.proto.MirrorPulled;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
@@ -68,8 +69,7 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
         var options = options();
         long bytesPerSecond = rate == null ? 0 : rate(rate);
         var path = MirrorCommand.locate(this, dir);
-        Files.createDirectories(path.live());
-        try (var volume = new MirrorVolume(path.root()); var target = MirrorTarget.lock(volume, MirrorCommand.fromRoot(path))) {
+        try (var volume = new MirrorVolume(path.root()); var target = lockTarget(volume, path)) {
             var observer = new MirrorCommand.Observer(progress());
             var pull = new Pull(target, options, observer);
             try {
@@ -84,6 +84,16 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
                 throw e;
             }
         }
+    }
+
+    private static MirrorTarget lockTarget(MirrorVolume volume, VolumePath path) throws IOException {
+        // Even an empty directory would change that mirror, and stop its pulls.
+        var around = Files.exists(path.live()) ? null : MirrorTarget.unpromotedAround(volume, MirrorCommand.fromRoot(path));
+        if (around != null) {
+            throw new IOException(path.live() + " would lie in mirror " + around.getName() + ": name its directory, or one beside it");
+        }
+        Files.createDirectories(path.live());
+        return MirrorTarget.lock(volume, MirrorCommand.fromRoot(path));
     }
 
     private Pull.Options options() {
