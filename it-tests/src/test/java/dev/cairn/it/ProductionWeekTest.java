@@ -19,8 +19,10 @@ import org.junit.jupiter.api.Test;
 @Tag("cluster")
 class ProductionWeekTest {
     private static final int GOOD_DAYS = 6;
-    /// The week's snapshots keep all that the programs write, and the metadata grows at the cost of the data.
-    private static final int FULL_PERCENT = 65;
+    /// In the long form the programs never pause, and need the machine for themselves.
+    private static final boolean LONG = System.getProperty("cairn.long") != null;
+    /// The week's snapshots keep all that those programs write, and the metadata grows at the cost of the data.
+    private static final int LONG_FULL_PERCENT = 65;
 
     private Path outside;
 
@@ -35,7 +37,7 @@ class ProductionWeekTest {
 
     @Test
     void whatever_a_point_gives_with_exit_code_0_is_sound() throws IOException {
-        try (var site = ProductionSite.startFilledTo(FULL_PERCENT)) {
+        try (var site = LONG ? ProductionSite.startFilledTo(LONG_FULL_PERCENT) : ProductionSite.start()) {
             outside = site.folder("outside");
             passWeek(site, Files.createDirectory(site.mount().resolve("work")));
             site.destroy();
@@ -67,7 +69,7 @@ class ProductionWeekTest {
 
     private void passWeek(ProductionSite site, Path work) throws IOException {
         bash(work, TierPointsTest.BEGIN);
-        var programs = CompletableFuture.supplyAsync(() -> bash(work, TierPointsTest.WORK));
+        var programs = CompletableFuture.supplyAsync(() -> bash(work, (LONG ? "" : "pause_seconds=1\n") + TierPointsTest.WORK));
         try {
             for (int day = 0; day < GOOD_DAYS; day++) {
                 awaitCommit(site, programs);
