@@ -88,6 +88,7 @@ class MirrorTest {
         pull();
         sites.cairn("snapshot", "create", "mirror-1", sites.source).orFail();
         sites.cairn("snapshot", "delete", TwoSites.snapshots(sites.source, "").getFirst().getFileName(), sites.source).orFail();
+        assertThat(sites.cairn("mirror", "status", sites.source).out()).contains("has been deleted").doesNotContain("in snapshot");
         sites.shell("cd source; cp -r photos new; touch -r photos/1 new; echo x >photos/1; touch -r new photos/1; rm photos/2");
         var pulled = pull();
         assertThat(pulled.getComparedAll()).isTrue();
@@ -113,6 +114,20 @@ class MirrorTest {
         sites.shell("rm source/huge");
         pull();
         sites.cairn("mirror", "status", sites.target).orFail();
+    }
+
+    @Test
+    void a_target_without_a_free_block_says_so_and_can_be_promoted() throws IOException {
+        pull();
+        sites.shell("fallocate -l %d target/filler".formatted(sites.target.toFile().getUsableSpace() - 16 * MIB));
+        // The blocks that the first pull has freed come back in the background.
+        Scratch.eventually(() -> {
+            sites.shell("dd if=/dev/zero bs=4k >>target/filler || true");
+            assertThat(sites.overSsh("mirror", "verify", mirror).err()).contains("free block on the mirror's volume");
+            Scratch.refused(tryPull(), "volume is full");
+        });
+        assertThat(sites.cairn("mirror", "status", sites.target).out()).contains("volume is full");
+        sites.cairn("mirror", "promote", mirror).orFail();
     }
 
     @Test

@@ -117,7 +117,8 @@ public final class MirrorTarget implements AutoCloseable {
                 summary.setSkippedList(target.staging.skipped().toString());
             }
             if (!isBusy && Files.exists(target.staging.failure())) {
-                summary.setFailure(new String(Files.readAllBytes(target.staging.failure()), UTF_8));
+                var cause = new String(Files.readAllBytes(target.staging.failure()), UTF_8);
+                summary.setFailure(cause.isEmpty() ? "it could not even record the cause, so see whether the volume is full" : cause);
             }
         }
     }

@@ -105,7 +105,7 @@ public final class MirrorVolume implements AutoCloseable {
         return snapshots().stream().mapToInt(SnapshotInfo::getNr).max().orElse(0);
     }
 
-    @Nullable SnapshotInfo snapshot(String name) throws IOException {
+    public @Nullable SnapshotInfo snapshot(String name) throws IOException {
         return snapshots().stream().filter(info -> info.getName().equals(name)).findFirst().orElse(null);
     }
 

@@ -65,7 +65,12 @@ final class StagingArea implements AutoCloseable {
             if (!LOCKING.until(pin::tryLock)) {
                 throw new IOException("another verification of this mirror is running: wait for it, or stop it");
             }
-            Files.write(file, moment.toBuilder().clearTop().clearSkipped().build().toByteArray());
+            try {
+                Files.write(file, moment.toBuilder().clearTop().clearSkipped().build().toByteArray());
+            } catch (IOException e) {
+                throw new IOException("cannot write %s (%s): a verification needs a free block on the mirror's volume"
+                        .formatted(file, FileHandle.reason(e)), e);
+            }
             return pin;
         } catch (IOException e) {
             pin.close();

@@ -146,6 +146,9 @@ final class MirrorCommand extends Cairn.Group {
                     var summary = MirrorRules.summary(record, Instant.now().getEpochSecond()).toBuilder();
                     if (MirrorRules.isTarget(record)) {
                         MirrorTarget.describe(volume, record, summary);
+                    } else if (volume.snapshot(summary.getSnapshot()) == null && volume.records().contains(record)) {
+                        // A pull changes the record before it deletes its former base.
+                        summary.clearSnapshot();
                     }
                     list.addMirrors(summary);
                     failIf(!problems(summary.build()).isEmpty());
