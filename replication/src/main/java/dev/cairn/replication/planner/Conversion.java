@@ -27,6 +27,8 @@ public final class Conversion {
     private static final int STRAGGLERS_PART = 8;
     /// More and smaller rounds would cut the map into crumbs. A conversion that makes room needs no limit, because its rounds grow.
     private static final int ROUNDS_MAX = 256;
+    /// A round that finds less than this part of its room first takes the places of spare pieces.
+    private static final int CRAWL_PART = 8;
 
     private final StepDraft draft;
     private final PlanningPass pass;
@@ -110,21 +112,27 @@ public final class Conversion {
             // Writers soon get the new code, in chunks of its own length.
             draft.growData(domain -> domain.freeUnits);
         }
-        if (!draft.isFull() && !reclaim(roundUnits, neededUnits) && !evenOut()) {
+        if (!draft.isFull() && !reclaim(roundUnits, neededUnits) && !evenOut()
+                && (busyUnits > 0 || !wouldCrawl(Math.min(roundUnits, neededUnits)))) {
             convert(Math.max(1, roundUnits / layout.copies()));
         }
-        if (busyUnits == 0 && draft.changed.isEmpty() && sparesWouldHelp()) {
+        if (busyUnits == 0 && draft.changed.isEmpty() && placeableWithSparesUnits() > 0) {
             // The free room only looks useful, as when metadata fills some of the disks.
             unplaceSpares(Math.ceilDiv(units(spares), 2));
         }
         return busyUnits > 0 || !draft.changed.isEmpty();
     }
 
-    private boolean sparesWouldHelp() {
+    /// Whether the round would be tiny, because the free room lies on one machine and spare pieces hold that of the others.
+    private boolean wouldCrawl(long wantedUnits) {
+        return placeableUnits(domain -> domain.freeUnits) < Math.min(wantedUnits, placeableWithSparesUnits()) / CRAWL_PART;
+    }
+
+    private long placeableWithSparesUnits() {
         var spareUnits = new HashMap<Domain, Long>();
         spares.forEach(piece -> piece.chunk.copies()
                 .forEach(copy -> spareUnits.merge(room.domain(copy), Room.units(piece.chunk, copy.k()), Long::sum)));
-        return placeableUnits(domain -> domain.freeUnits + spareUnits.getOrDefault(domain, 0L)) > 0;
+        return placeableUnits(domain -> domain.freeUnits + spareUnits.getOrDefault(domain, 0L));
     }
 
     /// Has spare pieces give up their places for the next step, and returns whether any did.

@@ -93,6 +93,17 @@ class ParityPlacementTest {
     }
 
     @Test
+    @Tag("slow")
+    void a_conversion_does_not_crawl_when_all_unused_room_is_on_one_machine() {
+        make("aabbcc", DISK / 2, "4+2");
+        volume.fill(0.8755);
+        convert("2+1");
+        volume.add("a", 536 * MIB);
+        volume.settle();
+        convert("2");
+    }
+
+    @Test
     void three_machines_with_six_disks_of_16_tb_hold_189_tb() {
         make("aaaaaabbbbbbcccccc", 16 * TB, "4+2");
         assertThat(Math.round((double) volume.totalBytes(Role.DATA) / TB)).isEqualTo(189);
