@@ -31,6 +31,7 @@ import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.planner.Placement;
+import dev.cairn.replication.planner.Spread;
 import dev.cairn.transaction.SnapshotExpiry;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -229,10 +230,19 @@ public final class PlacedVolume {
         settle();
     }
 
+    /// A round of a conversion takes half of the free space, and three ticks. The planner allows itself 256 rounds.
+    private long conversionRounds() {
+        int k = Spread.code(map.policy()).k();
+        long blocks = map.chunks(Role.DATA).stream().filter(chunk -> chunk.hasOtherCodeThan(k)).mapToLong(chunk -> chunk.blocks().count())
+                .sum();
+        return Math.min(256, 2 * blocks / Math.max(1, state.pools().dataFree().blocks()));
+    }
+
     /// Runs until nothing has changed for some ticks.
     public void settle() {
+        long roundsMax = 500 + 3 * conversionRounds();
         for (int round = 0, quiet = 0; quiet < 5 + 2 * map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK; round++) {
-            assertThat(round).as("rounds until the map is at rest").isLessThan(500);
+            assertThat((long) round).as("rounds until the map is at rest").isLessThan(roundsMax);
             long version = map.version();
             tickThroughPass();
             runJobs();
