@@ -34,11 +34,17 @@ final class MetadataPlacement {
     long grow(SpacePools pools, long blocksWanted) {
         var addresses = new Addresses(pools, Role.METADATA);
         long lacking = blocksWanted - pools.policy().metadataBlocks();
+        // A move may never end, so metadata that is needed now does not wait for its room.
+        boolean isTight = Placement.isMetadataTight(pools);
         boolean grows = true;
         while (grows && addresses.givenBlocks < lacking && !draft.isFull()) {
-            grows = draft.addChunk(addresses, Domain::projectedUnits, 1);
+            grows = draft.addChunk(addresses, Domain::projectedUnits, 1)
+                    || (isTight && draft.addChunk(addresses, domain -> domain.freeUnits, 1));
         }
         var layout = spread.layout(Role.METADATA);
+        if (!isTight && apart(layout, domain -> domain.projectedUnits() > 0).size() >= layout.required()) {
+            return addresses.end;
+        }
         for (long left = lacking - addresses.givenBlocks; left > 0 && !draft.isFull(); left -= draft.chunkUnits) {
             var taken = apart(layout, domain -> !layout.doubles() && domain.freeUnits > 0);
             // A place that is given up in vain would go to data again, and so on for ever.

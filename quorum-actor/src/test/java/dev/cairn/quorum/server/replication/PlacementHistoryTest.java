@@ -11,9 +11,11 @@ import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.planner.Placement;
+import java.util.List;
 import java.util.Random;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -27,6 +29,31 @@ class PlacementHistoryTest {
 
     private static boolean isAtRest(PlacedVolume volume) {
         return Placement.plan(volume.map, volume.state.pools(), volume.nowNanos / 1_000_000_000).isEmpty();
+    }
+
+    @Test
+    void metadata_does_not_wait_for_the_room_of_moves_that_cannot_end() {
+        var volume = new PlacedVolume(GIB);
+        volume.useMetadata(32 * MIB);
+        volume.settle();
+        volume.setOut(0, true);
+        waitForRebuild(volume);
+        volume.add("b", 1718 * MIB);
+        volume.settle();
+        volume.useMetadata(39 * MIB);
+        volume.add("d", 1603 * MIB);
+        volume.settle();
+        volume.fill(0.7);
+        volume.useMetadata(45 * MIB);
+        volume.settle();
+        for (var machine : List.of("a", "c")) {
+            volume.add(machine, 1500 * MIB);
+            volume.settle();
+        }
+        volume.useMetadata(60 * MIB);
+        volume.settle();
+
+        assertThat(Placement.isMetadataTight(volume.state.pools())).isFalse();
     }
 
     @Tag("simulation")
