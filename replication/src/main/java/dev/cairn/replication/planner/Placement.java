@@ -137,7 +137,10 @@ public final class Placement {
     }
 
     private long shortfallAfterCompactionBytes() {
-        return shortfallBytes(Math.min(compactedBytes, neededBytes(Role.DATA)));
+        // The first piece keeps its place even when it is empty.
+        long firstBytes = pieces.stream().filter(piece -> piece.chunk.space() == Role.DATA).mapToLong(piece -> piece.chunk.bytes())
+                .findFirst().orElse(0);
+        return shortfallBytes(Math.clamp(compactedBytes, firstBytes, neededBytes(Role.DATA)));
     }
 
     /// Plans with whole chunks if that leaves room for everything. Otherwise the gaps in them give up their places too.

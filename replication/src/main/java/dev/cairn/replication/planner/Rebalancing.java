@@ -73,8 +73,19 @@ final class Rebalancing {
                 draft.moveCopy(piece, source.get(), room.deviceIn(open.get(), units, List.of()));
             } else if (!piece.spare && spares.reclaim(draft, suitable, units, spare -> !spare.reserved).isPresent()) {
                 reclaimedUnits += units;
+            } else if (!draft.waitsForRoom) {
+                moveWhatFits(draft, piece, source.get(), suitable);
             }
         }
+    }
+
+    /// Spare chunks may have given up less room than a whole copy needs. Data would take that room back, and so on for ever.
+    private static void moveWhatFits(StepDraft draft, Piece piece, Copy source, Predicate<Domain> suitable) {
+        draft.room.domains().stream().filter(to -> to.fits(Math.ceilDiv(draft.chunkUnits, 16)) && suitable.test(to))
+                .flatMap(to -> to.devices.stream()).max(Comparator.comparingLong(device -> device.free().longestRun())).ifPresent(to -> {
+                    var _ = draft.shorten(piece, source.k(), to.free().longestRun());
+                    draft.moveCopy(piece, source, to);
+                });
     }
 
     private static boolean isPreferred(StepDraft draft, Copy copy) {

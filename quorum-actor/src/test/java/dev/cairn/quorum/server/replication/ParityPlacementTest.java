@@ -104,6 +104,29 @@ class ParityPlacementTest {
     }
 
     @Test
+    @Tag("slow")
+    void a_rebuild_uses_room_that_is_smaller_than_a_copy() {
+        make("aaaaaa", DISK / 2, "4+2");
+        volume.fill(0.992343);
+        volume.settle();
+        playAndSettle(() -> volume.add("d", 557 * MIB), () -> volume.add("a", 219 * MIB), () -> ask("4+3"));
+        playAndSettle(() -> setOut("a", 1, true), () -> volume.add("d", 193 * MIB), () -> {}, () -> {});
+
+        assertThat(volume.report().getLacksRoom()).isFalse();
+    }
+
+    /// Each event meets the work of the previous one half done.
+    private void playAndSettle(Runnable... events) {
+        for (var event : events) {
+            event.run();
+            volume.plan();
+            volume.plan();
+            volume.runJob();
+        }
+        volume.settle();
+    }
+
+    @Test
     void three_machines_with_six_disks_of_16_tb_hold_189_tb() {
         make("aaaaaabbbbbbcccccc", 16 * TB, "4+2");
         assertThat(Math.round((double) volume.totalBytes(Role.DATA) / TB)).isEqualTo(189);

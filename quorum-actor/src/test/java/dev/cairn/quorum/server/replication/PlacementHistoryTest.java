@@ -7,6 +7,7 @@ import static dev.cairn.quorum.server.replication.PlacementTest.waitForRebuild;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.TestSeeds;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.VolumeDevice;
@@ -54,6 +55,18 @@ class PlacementHistoryTest {
         volume.settle();
 
         assertThat(Placement.isMetadataTight(volume.state.pools())).isFalse();
+    }
+
+    @Test
+    void a_removal_does_not_fit_if_the_metadata_leaves_no_room_for_one_chunk_of_data() {
+        var volume = new PlacedVolume(GIB);
+        volume.useMetadata(106 * MIB);
+        volume.add("b", GIB);
+        volume.settle();
+        volume.add("b", volume.totalBytes(Role.METADATA) + 6 * MIB);
+        volume.settle();
+
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(2)).hasRefused()).isTrue();
     }
 
     @Tag("simulation")
