@@ -12,6 +12,7 @@ RUN apt-get update \
 FROM tools AS package
 COPY . /src
 RUN /src/deploy/package --out /packages deb
+RUN sha256sum /packages/*.deb >/packages/package.sha256
 
 FROM $BASE
 RUN apt-get update \
@@ -19,6 +20,8 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/*
 # Debian's certificate authorities, for tiers in S3.
 COPY --from=tools /etc/ssl/certs/java/cacerts /etc/ssl/certs/java/cacerts
+# Podman's cache does not look into a bind mount. Without this line, a second build would install the first build's package.
+COPY --from=package /packages/package.sha256 /usr/share/doc/cairn/
 # A layer keeps only whole seconds, and an AOT cache is valid only with its JAR's exact time. dpkg gives the JAR such a time.
 RUN --mount=type=bind,from=package,source=/packages,target=/packages \
     dpkg -i /packages/*.deb \
