@@ -72,16 +72,27 @@ final class ArchiveSteps {
         assertThat(run.agent.verify().getDamagedFiles()).as("files with bad copies").isZero();
     }
 
-    /// The agent leaves a file online when the only snapshot has all of its blocks: releasing it would free none.
+    /// The agent leaves a file online when a lasting snapshot has all of its blocks: releasing it would free none. Snapshots that
+    /// take turns stop no release.
     static void releaseUnderSnapshot(Run run) throws IOException {
-        // Snapshots that take turns stop no release, so the agent must first see the volume without any.
         while (!run.snapshots.isEmpty()) SnapshotSteps.delete(run);
         SpaceSteps.makeRoom(run);
         agentRelease(run);
         var target = onlineFile(run);
-        SnapshotSteps.create(run);
+        var path = run.side(0).resolve(run.newName());
+        Descriptor.create(path, run.anyBytes(Run.BLOCK));
+        // So soon after the deletions, a snapshot with any other name would count as the next one of a script.
+        var lasting = SnapshotSteps.create(run, "before-restore-");
         agentRelease(run);
         assertThat(run.agent.stat("tree/" + target.name()).getOfflineBlocks()).as("offline blocks").isZero();
+
+        SnapshotSteps.delete(run, lasting);
+        SnapshotSteps.delete(run, SnapshotSteps.create(run));
+        SnapshotSteps.create(run);
+        agentRelease(run);
+        assertThat(run.agent.stat(run.nodes.mount(0).relativize(path).toString()).getOfflineBlocks())
+                .as("offline blocks beside a script that deletes its snapshot first").isOne();
+        Run.unlink(path);
     }
 
     /// An archive of the user's own stages a file. Contents that contradict the known sum are refused.

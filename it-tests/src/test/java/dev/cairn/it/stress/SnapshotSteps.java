@@ -23,8 +23,12 @@ final class SnapshotSteps {
     private SnapshotSteps() {}
 
     static String create(Run run) throws IOException {
+        return create(run, "snapshot-");
+    }
+
+    static String create(Run run, String prefix) throws IOException {
         if (run.snapshots.size() == SNAPSHOTS_MAX) delete(run);
-        var name = "snapshot-" + run.newName();
+        var name = prefix + run.newName();
         int node = run.anyNode();
         run.note("makes", "m" + node + ":" + name);
         run.nodes.cairn(node, "snapshot", "create", name).orFail();
