@@ -51,6 +51,7 @@ stop() {
 
 refused 'would vanish with the container' up --state "$dir/memory/state" "$archive"
 refused 'would vanish with the container' up --device "$dir/memory/disk.img" "$archive"
+refused 'would vanish with the container' tier key new "$dir/memory/cold.key"
 refused 'mount below it' up "$dir/mounts"
 CAIRN_HEAP=1g refused 'cannot hold a heap of 1g' up "$archive"
 find data memory -mindepth 1 >made
@@ -60,6 +61,8 @@ start
 grep -z -e -Xmx500m "/proc/$node/cmdline"
 cp data/cairn/node_id first-id
 refused 'is running' up "$archive"
+refused 'would vanish with the container' tier add cold "$dir/memory/store" "$archive"
+test ! -e memory/store
 # Nothing is synced, and a program still uses the mount.
 cp -r "$repository/docs" "$archive/"
 exec 3<"$archive/docs"
@@ -74,6 +77,7 @@ sync "$archive/deploy"
 kill -KILL "$node"
 wait $engine || true
 grep 'not connected' <(stat -f "$archive" 2>&1)
+refused 'not connected' tier run cold "$archive"
 
 start
 test "$(findmnt -n "$archive" | wc -l)" = 1

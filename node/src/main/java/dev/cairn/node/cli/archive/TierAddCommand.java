@@ -3,6 +3,7 @@ package dev.cairn.node.cli.archive;
 import dev.cairn.block.Formats;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.systemd.BootUnit;
@@ -22,6 +23,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -67,6 +69,9 @@ final class TierAddCommand extends VolumeCommand.Mounted {
         if (wanted.needsFormat4() && volume.getFormat() < Formats.V4) {
             throw new CommandFailure("directories, keys and compression need format 4, and this volume has format " + volume.getFormat()
                     + ": run 'cairn upgrade DIR' first");
+        }
+        if (wanted.isDirectory()) {
+            ContainerChecks.requirePersistent(List.of(Path.of(wanted.name())), wanted.name() + ":" + wanted.name());
         }
         requireOutside(wanted, volume.getFsid());
         requireOwnPlace(wanted);

@@ -5,6 +5,7 @@ import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.tier.TierDirectory;
 import java.io.IOException;
+import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -33,7 +34,14 @@ final class TierCommand extends Cairn.Group {
 
     static TierDirectory existing(Path mount, String name) throws IOException {
         var tier = TierDirectory.of(mount, name);
-        if (!tier.exists() && !Files.notExists(tier.policyFile())) throw new CommandFailure("cannot look at " + tier.policyFile() + ": tiers need root");
+        if (!tier.exists() && !Files.notExists(tier.policyFile())) {
+            try {
+                // Any other failure, such as that of a dead mount, names its own cause.
+                Files.size(tier.policyFile());
+            } catch (AccessDeniedException e) {
+                throw new CommandFailure("cannot look at " + tier.policyFile() + ": tiers need root", e);
+            }
+        }
         if (!tier.exists()) throw new CommandFailure("there is no tier " + name + ": 'cairn tier status DIR' lists the tiers, 'cairn tier add --help' says how to make one");
         return tier;
     }

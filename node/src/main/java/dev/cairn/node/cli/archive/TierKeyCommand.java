@@ -3,12 +3,14 @@ package dev.cairn.node.cli.archive;
 import com.typesafe.config.ConfigUtil;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.tier.PolicyEditor;
 import dev.cairn.tier.store.KeyFile;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -34,7 +36,9 @@ final class TierKeyCommand extends Cairn.Group {
 
         @Override
         public void run() throws IOException {
-            explain(this, KeyFile.create(environment().absolute(file)));
+            var path = environment().absolute(file);
+            ContainerChecks.requirePersistent(List.of(path), "/etc/cairn:/etc/cairn");
+            explain(this, KeyFile.create(path));
         }
     }
 

@@ -7,6 +7,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.admin.StoppedUpgrade;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.LogSetup;
 import dev.cairn.node.config.NodeConfig;

@@ -6,6 +6,7 @@ import dev.cairn.block.LocalDevice;
 import dev.cairn.node.admin.ReadOnlyOrders;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;

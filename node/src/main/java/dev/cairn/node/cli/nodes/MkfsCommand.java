@@ -8,6 +8,7 @@ import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.proto.MadeVolume;
 import dev.cairn.quorum.server.decision.Fencing;

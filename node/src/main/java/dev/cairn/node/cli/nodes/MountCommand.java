@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import com.google.protobuf.Message;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;

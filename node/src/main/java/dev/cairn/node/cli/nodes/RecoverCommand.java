@@ -5,6 +5,7 @@ import dev.cairn.block.Disk;
 import dev.cairn.block.DiskSearch;
 import dev.cairn.block.Formats;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.LogSetup;

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;

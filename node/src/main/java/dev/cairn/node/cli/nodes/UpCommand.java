@@ -7,6 +7,7 @@ import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;

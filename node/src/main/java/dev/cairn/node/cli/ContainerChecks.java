@@ -1,8 +1,6 @@
-package dev.cairn.node.cli.nodes;
+package dev.cairn.node.cli;
 
 import dev.cairn.block.Container;
-import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.cli.Progress;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -12,14 +10,19 @@ import org.jspecify.annotations.NullMarked;
 
 /// Catches the mistakes of a `docker run` line. Outside a [Container] every check passes.
 @NullMarked
-final class ContainerChecks {
+public final class ContainerChecks {
     /// For a command on the host that finds a mount, but no node.
-    static final String ASK_INSIDE = "if a container serves the mount, put \"docker exec NAME\" before the command";
+    public static final String ASK_INSIDE = "if a container serves the mount, put \"docker exec NAME\" before the command";
 
     private ContainerChecks() {}
 
     /// @param paths state directories, image files and block devices
-    static void requirePersistent(List<Path> paths) throws IOException {
+    public static void requirePersistent(List<Path> paths) throws IOException {
+        requirePersistent(paths, "/srv/cairn:/var/lib/cairn");
+    }
+
+    /// @param volume the value of the engine's option `-v` that the refusal suggests
+    public static void requirePersistent(List<Path> paths, String volume) throws IOException {
         var container = Container.current();
         if (container.isEmpty()) {
             return;
@@ -31,14 +34,14 @@ final class ContainerChecks {
             }
             container.get().ephemeralStorageOf(path).ifPresent(storage -> {
                 throw new CommandFailure(path.startsWith("/dev") && Files.notExists(path)
-                        ? "the container has no %1$s; give it the disk with its own option --device %1$s".formatted(path)
-                        : ("%s is in %s, and would vanish with the container; keep it on a disk of the host, as with "
-                                + "-v /srv/cairn:/var/lib/cairn").formatted(path, storage));
+                        ? "the container has no %s; check the name, and see docs/getting-started/container.md for disks".formatted(path)
+                        : "%s is in %s, and would vanish with the container; keep it on a disk of the host, as with -v %s"
+                                .formatted(path, storage, volume));
             });
         }
     }
 
-    static void checkMountPoint(Path dir, Progress progress) throws IOException {
+    public static void checkMountPoint(Path dir, Progress progress) throws IOException {
         var container = Container.current();
         var parent = dir.getParent();
         if (container.isEmpty() || parent == null) {
@@ -55,7 +58,7 @@ final class ContainerChecks {
     }
 
     /// For a command that stops the node and starts it again.
-    static void requireToOutliveNode() {
+    public static void requireToOutliveNode() {
         if (Container.current().isPresent()) {
             throw new CommandFailure("this needs a stop of the node, which would end its container; stop the container, and give "
                     + "--device, --listen or --join to the command 'up' of the next one");
