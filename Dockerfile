@@ -16,7 +16,7 @@ RUN sha256sum /packages/*.deb >/packages/package.sha256
 
 FROM $BASE
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends libstdc++6 mount smartmontools tzdata \
+    && apt-get install -y --no-install-recommends libstdc++6 mount openssh-client smartmontools tzdata \
     && rm -rf /var/lib/apt/lists/*
 # Debian's certificate authorities, for tiers in S3.
 COPY --from=tools /etc/ssl/certs/java/cacerts /etc/ssl/certs/java/cacerts
