@@ -79,6 +79,9 @@ class TierReportsTest extends OnTwoMounts {
                 mount -o loop image disk; cat disk/$object > /dev/null; dd if=/dev/zero of=image bs=4K seek=$block count=1 conv=notrunc""";
         shell(rot);
         assertThat(run("tier verify cold a --read 100%").orFail().out()).contains("; 1 bad", "replaced");
+        // A copy that was sound at its last verification may rot before the release.
+        run("tier verify cold a --read 100%").orFail();
+        assertThat(run("audit a/f").orFail().out()).containsPattern("tier cold +last sound 2");
         shell(rot);
         policy("cold", "release { confirm = read, after = 0 }");
         assertThat(fails("tier run --once cold a")).contains("the bad copy of f");

@@ -212,7 +212,7 @@ public final class Releaser {
         private boolean confirm(TierFile file) throws IOException {
             var copy = tier.copy(file);
             var damage = lookups.confirm(copy);
-            boolean reads = policy.readsBack() && tier.checks(file).soundSeconds() == 0;
+            boolean reads = policy.readsBack();
             if (damage == null && reads) {
                 damage = StoredCopy.readBack(context.store(), copy);
             }
