@@ -221,6 +221,36 @@ class MirrorTest {
     }
 
     @Test
+    void a_stray_pull_for_another_mirror_expires_no_snapshot() throws IOException {
+        pull("--name", "far");
+        pull();
+        Scratch.refused(tryPull("--name", "other", "--keep-last", "1", "--keep-daily", "0"), "name is far");
+        sites.served = sites.source.resolve("photos");
+        Scratch.refused(tryPull("--keep-last", "1", "--keep-daily", "0"), "another directory");
+        assertThat(TwoSites.snapshots(sites.target, "pulled-")).hasSize(2);
+    }
+
+    @Test
+    void a_stray_file_from_an_interrupted_first_pull_enters_no_moment() throws IOException {
+        kill(PullObserver.Step.PATCHING, 0);
+        sites.shell("echo mine >target/copy/photos/stray");
+        Scratch.refused(tryPull(), "photos/stray");
+        var promotion = sites.cairn("mirror", "promote", mirror);
+        assertThat(promotion.code()).isEqualTo(1);
+        assertThat(promotion.err()).contains("photos/stray");
+        sites.shell("mv target/copy/photos/stray target");
+        pull();
+    }
+
+    @Test
+    void a_promotion_without_the_last_snapshot_says_that_stray_changes_are_not_ruled_out() throws IOException {
+        pull();
+        assertThat(sites.cairn("mirror", "promote", "--dry-run", mirror).orFail().out()).doesNotContain("warning");
+        deleteSnapshot(sites.target, "pulled-");
+        assertThat(sites.cairn("mirror", "promote", mirror).orFail().out()).contains("warning", "has been deleted");
+    }
+
+    @Test
     void a_verification_finds_what_no_diff_shows() throws IOException {
         kill(PullObserver.Step.ATTACHING, 0);
         sites.shell("find target/.cairn -size +1M -type f -exec sh -c 'echo rot 1<>$0' {} ';'");

@@ -7,6 +7,7 @@ import dev.cairn.linux.HeldFile;
 import dev.cairn.maintenance.compare.Metadata;
 import dev.cairn.maintenance.compare.SpillMap;
 import dev.cairn.maintenance.compare.TreePaths;
+import dev.cairn.maintenance.compare.TreeWalk;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.DiffSnapshots;
 import dev.cairn.proto.DiffSnapshotsReply;
@@ -241,7 +242,11 @@ public final class MirrorTarget implements AutoCloseable {
             volume.sync();
             staging.clearContents();
             observer.progress(PullObserver.Step.SNAPSHOTTING, 0, 0);
-            refuse(record.getListsAll() ? null : unplannedChange(), remedy);
+            if (record.getListsAll()) {
+                requireOnlyListedNames();
+            } else {
+                refuse(unplannedChange(), remedy);
+            }
             snapshot = volume.createSnapshot(record.getPending().getLocalSnapshot());
         }
         observer.progress(PullObserver.Step.RECORDING, 0, 0);
@@ -261,6 +266,22 @@ public final class MirrorTarget implements AutoCloseable {
             }
             return foreignChange(heldSnapshot(), row -> row.getWhat() == DiffSnapshotsReply.What.REMOVED
                     ? detached.covers(TreePaths.text(row.getPath())) : listed.get(TreePaths.text(row.getPath())) != null);
+        }
+    }
+
+    /// A plan that lists all files has no snapshot to compare with. But it has every name, in the order of a walk.
+    private void requireOnlyListedNames() throws IOException {
+        try (var plan = staging.readPlan(); var walk = new TreeWalk(top, "")) {
+            do {
+                var entry = plan.nextEntry();
+                if (entry == null || !TreePaths.text(entry.getPath()).equals(walk.path())) {
+                    throw new IOException("somebody has added %s to the mirror during a pull: move that away, and repeat the command"
+                            .formatted(TreePaths.shown(walk.path())));
+                }
+                if (walk.file().isDirectory()) {
+                    walk.enter();
+                }
+            } while (walk.advance());
         }
     }
 

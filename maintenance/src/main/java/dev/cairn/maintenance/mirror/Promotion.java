@@ -45,6 +45,11 @@ public final class Promotion {
         return moment;
     }
 
+    /// Whether the directory is taken as it is, because the snapshot that would show foreign changes has been deleted.
+    public boolean isUnchecked() throws IOException {
+        return chosen == null && target.record().hasHeld() && !target.record().hasPending() && target.heldSnapshot() == null;
+    }
+
     private MirrorMoment moment() throws IOException {
         var record = target.record();
         if (record.getPhase() == MirrorRecord.Phase.PROMOTED) {

@@ -52,7 +52,7 @@ public final class Pull {
 
     public MirrorPulled run(SourceLink.Dialer dialer) throws IOException {
         // Fewer snapshots may be the operator's answer to a full volume. A promoted mirror keeps all.
-        if (!isPromoted()) {
+        if (!isPromoted() && namesThisMirror()) {
             expire();
         }
         if (target.isApplying() && !options.resync) {
@@ -76,6 +76,12 @@ public final class Pull {
     /// Keeps the cause for `status`.
     public void recordFailure(String why) throws IOException {
         Files.write(target.staging.failure(), why.getBytes(UTF_8));
+    }
+
+    /// A command with a mistyped directory brings another mirror's counts of snapshots.
+    private boolean namesThisMirror() {
+        return options.source.toString().equals(target.record().getSource())
+                && (options.name == null || options.name.equals(target.record().getName()));
     }
 
     private boolean isPromoted() {

@@ -248,6 +248,10 @@ final class MirrorCommand extends Cairn.Group {
                     var promotion = new Promotion(target, snapshot, acceptsPartial);
                     var moment = promotion.check();
                     print("moment     %s of %s", Instant.ofEpochSecond(moment.getCreatedSec()), target.record().getSource());
+                    if (promotion.isUnchecked()) {
+                        print("warning    snapshot %s has been deleted, so nothing shows whether somebody has changed the files since",
+                                moment.getLocalSnapshot());
+                    }
                     if (!dryRun.stops(this)) {
                         progress().during(() -> "promoting", () -> {
                             promotion.run(name -> restore(name, path.live()), new Observer(progress()));
