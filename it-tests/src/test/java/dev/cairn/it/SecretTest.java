@@ -20,6 +20,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInfo;
 
 /// `cairn secret --new` on real nodes. A node's name says what it has: `slotN`, `devices…` or `served…`.
 @Tag("slow")
@@ -89,9 +90,9 @@ class SecretTest {
     }
 
     @AfterEach
-    void close() throws IOException {
+    void close(TestInfo test) throws IOException {
         writers.forEach(writer -> writer.ending = true);
-        var kept = Files.createDirectories(Path.of("target", "secret"));
+        var kept = Files.createDirectories(Path.of("target", "secret", test.getTestMethod().orElseThrow().getName()));
         try (scratch; var states = Files.newDirectoryStream(scratch.dir, "*.state")) {
             for (var state : states) {
                 Files.write(kept.resolve(state.getFileName() + ".log"), Files.readAllBytes(new StateDirectory(state).log()));

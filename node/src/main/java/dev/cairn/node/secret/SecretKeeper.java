@@ -230,7 +230,8 @@ public abstract sealed class SecretKeeper implements LinkService, AutoCloseable 
         void look(boolean refused) throws IOException {
             if (refused) {
                 var secret = VolumeSecret.read(given);
-                if (secret.fsid() == fsid && !files.isFormer(secret)) {
+                // A link may just have replaced the stored secret, which is not among the former ones until the next store.
+                if (secret.fsid() == fsid && !secret.key().equals(stored()) && !files.isFormer(secret)) {
                     keyring.expect(secret.key());
                 }
             }
