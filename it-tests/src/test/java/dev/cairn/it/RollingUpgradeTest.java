@@ -49,8 +49,13 @@ class RollingUpgradeTest {
     }
 
     @Test
-    void copiesFromTheLastReleaseKeepTheirMounts() throws IOException {
+    void copiesFromVersion06KeepTheirMounts() throws IOException {
         roll(Release.V0_6, "copies");
+    }
+
+    @Test
+    void copiesFromTheLastReleaseKeepTheirMounts() throws IOException {
+        roll(Release.V0_7, "copies");
     }
 
     private static void roll(Release from, String layout) throws IOException {
