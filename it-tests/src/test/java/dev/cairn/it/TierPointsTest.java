@@ -15,7 +15,7 @@ import dev.cairn.tier.agent.Schedule;
 import dev.cairn.tier.agent.Schedule.Job;
 import dev.cairn.tier.store.Stores;
 import dev.cairn.tier.verify.Verifier;
-import dev.cairn.transaction.TemporarySnapshots;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -157,7 +157,7 @@ class TierPointsTest {
     private void requireDeadAgentsSnapshotGoesWhenFull(Path mount) throws IOException {
         try (var volume = MountedVolume.of(mount)) {
             volume.createSnapshot("mine");
-            volume.createSnapshot(TemporarySnapshots.nameFor("cold"));
+            volume.createSnapshot(SnapshotKind.restorePointName("cold", List.of()));
             assertThat(volume.snapshots().getSnapshotsList()).hasSize(2);
             bash(mount, "cat /dev/zero >filler 2>/dev/null || sync filler");
             await().atMost(Duration.ofSeconds(30)).untilAsserted(() ->

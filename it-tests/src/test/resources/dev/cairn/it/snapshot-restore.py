@@ -240,7 +240,8 @@ def team():
 
     first, second = sorted(glob.glob('before-*', root_dir='.snapshots'))
     for nr in range(14):
-        cairn('snapshot', 'create', time.strftime(f'before-restore-%FT%H%M%S.{nr:03}-u1234', time.gmtime(time.time() + 1)), mount)
+        cairn('snapshot', 'create', time.strftime(f'before-restore-%FT%H%M%S.{nr:03}-u1234', time.gmtime(time.time() + 1)),
+              mount + '/.snapshots', user=True)
     at_limit = set(os.listdir('.snapshots'))
     assert '.013-u1234 has the present state' in cairn('snapshot', 'restore', 'good', 't/mine', user=True)
     cairn('snapshot', 'restore', first, 't/mine', user=True)

@@ -44,8 +44,8 @@ import dev.cairn.proto.WalkXattrIndex;
 import dev.cairn.proto.WriteNotes;
 import dev.cairn.proto.XattrPosition;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotNodes;
-import dev.cairn.transaction.TemporarySnapshots;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.DirectoryIteratorException;
@@ -333,7 +333,7 @@ public final class MountedVolume implements Volume {
     @Override
     public void deleteTemporarySnapshots(Predicate<SnapshotInfo> test) throws IOException {
         for (var snapshot : snapshots().getSnapshotsList()) {
-            if (!TemporarySnapshots.isTemporary(snapshot) || !test.test(snapshot)) continue;
+            if (!SnapshotKind.RESTORE_POINT.includes(snapshot) || !test.test(snapshot)) continue;
             // The server refuses only a snapshot that is gone already.
             var change = ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(snapshot.getName()));
             get(AdminRequest.newBuilder().setChangeSnapshots(change));

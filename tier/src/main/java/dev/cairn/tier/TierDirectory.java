@@ -9,7 +9,7 @@ import dev.cairn.text.ConfigText;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.ObjectStore;
-import dev.cairn.transaction.TemporarySnapshots;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -234,7 +234,7 @@ public record TierDirectory(Path path) {
         var tier = tier();
         try (var volume = MountedVolume.of(path)) {
             requireRemovable();
-            volume.deleteTemporarySnapshots(snapshot -> snapshot.getName().equals(TemporarySnapshots.nameFor(name())));
+            volume.deleteTemporarySnapshots(snapshot -> SnapshotKind.RESTORE_POINT.includes(snapshot, name()));
             refuseIfFound(volume, volume.findFile(file -> {
                 if (file.offlineBlocks() == 0) volume.note(file.ino(), tier.forgotten(file));
                 return file.offlineBlocks() > 0 && tier.copy(file) != null;

@@ -10,7 +10,11 @@ import dev.cairn.fuse.calls.AttributeGuard;
 import dev.cairn.fuse.calls.RemovalGuard;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.UndoSnapshots;
 import org.jspecify.annotations.NullMarked;
@@ -22,13 +26,27 @@ final class AdminRestores {
 
     static void changeSnapshots(AdminCall call, AdminReply.Builder reply) {
         var change = call.asked.getChangeSnapshots();
-        var buffer = call.request.buffer;
-        // Whoever cannot open the snapshots cannot restore, and needs none.
-        if (!UndoSnapshots.permits(change, buffer.uid()) || (change.hasCreate() && !buffer.isAboutSnapshotsDirectory())) {
+        if (change.hasCreate() && !call.isOperator()) {
+            // An ordinary user can have only the snapshots that expire.
+            change = change.toBuilder().setCreate(change.getCreate().toBuilder().clearManual()).build();
+        }
+        if (!isOfOwnUndo(call, change)) {
             call.requireOperator();
         }
         reply.setSnapshotsChanged(call.request.calls.client.snapshots.change(change));
         call.request.calls.kernelCache.attributesChanged(SnapshotNodes.DIRECTORY_NODE);
+    }
+
+    private static boolean isOfOwnUndo(AdminCall call, ChangeSnapshots change) {
+        var buffer = call.request.buffer;
+        if (change.hasCreate()) {
+            // Whoever cannot open the snapshots cannot restore, and needs none.
+            return buffer.isAboutSnapshotsDirectory() && UndoSnapshots.permits(SnapshotKind.wantedBy(change.getCreate()), buffer.uid());
+        }
+        var name = change.getDelete().getName();
+        return !change.getDelete().getForce() && UndoSnapshots.permits(SnapshotInfo.newBuilder().setName(name), buffer.uid())
+                && call.request.calls.client.snapshots.list(GetSnapshots.newBuilder().setName(name)).getSnapshotsList().stream()
+                        .allMatch(found -> UndoSnapshots.permits(found, buffer.uid()));
     }
 
     static void setGuard(AdminCall call, AdminReply.Builder reply) {

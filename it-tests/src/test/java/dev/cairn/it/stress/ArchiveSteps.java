@@ -81,8 +81,8 @@ final class ArchiveSteps {
         var target = onlineFile(run);
         var path = run.side(0).resolve(run.newName());
         Descriptor.create(path, run.anyBytes(Run.BLOCK));
-        // So soon after the deletions, a snapshot with any other name would count as the next one of a script.
-        var lasting = SnapshotSteps.create(run, "before-restore-");
+        // So soon after the deletions, a snapshot that is not retained would count as the next one of a script.
+        var lasting = SnapshotSteps.create(run, "--until", "2200-01-01");
         agentRelease(run);
         assertThat(run.agent.stat("tree/" + target.name()).getOfflineBlocks()).as("offline blocks").isZero();
 

@@ -1,6 +1,6 @@
 package dev.cairn.it.stress;
 
-import dev.cairn.quorum.state.SnapshotPeriod;
+import dev.cairn.transaction.SnapshotPeriod;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;

@@ -15,6 +15,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Stream;
 
 /// Makes snapshots, and compares each with the model of its moment.
 final class SnapshotSteps {
@@ -22,16 +23,12 @@ final class SnapshotSteps {
 
     private SnapshotSteps() {}
 
-    static String create(Run run) throws IOException {
-        return create(run, "snapshot-");
-    }
-
-    static String create(Run run, String prefix) throws IOException {
+    static String create(Run run, String... options) throws IOException {
         if (run.snapshots.size() == SNAPSHOTS_MAX) delete(run);
-        var name = prefix + run.newName();
+        var name = "snapshot-" + run.newName();
         int node = run.anyNode();
         run.note("makes", "m" + node + ":" + name);
-        run.nodes.cairn(node, "snapshot", "create", name).orFail();
+        run.nodes.cairn(node, Stream.concat(Stream.of("snapshot", "create", name), Stream.of(options)).toArray()).orFail();
         run.snapshots.put(name, new Run.Snapshot(run.model.copy(), run.full));
         return name;
     }
@@ -57,7 +54,7 @@ final class SnapshotSteps {
 
     static void delete(Run run, String name) {
         run.note("deletes", name);
-        run.nodes.cairn(run.anyNode(), "snapshot", "delete", name).orFail();
+        run.nodes.cairn(run.anyNode(), "snapshot", "delete", "--force", name).orFail();
         run.snapshots.remove(name);
     }
 

@@ -5,6 +5,7 @@ import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.MirrorRecordOrBuilder;
 import dev.cairn.proto.MirrorSummary;
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.transaction.SnapshotKind;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -51,21 +52,8 @@ public final class MirrorRules {
         return RECORD_PREFIX + (isTarget(record) ? "target." + record.getDir() : "source." + record.getName());
     }
 
-    /// The random part tells it from every snapshot of another history, in which numbers and times may repeat.
-    static String sourceSnapshot(String name, long random) {
-        return "mirror-%s-%016x".formatted(name, random);
-    }
-
-    static boolean isSourceSnapshot(String name, String snapshot) {
-        return snapshot.matches("mirror-" + name + "-[0-9a-f]{16}");
-    }
-
     static String targetSnapshot(String name, int nr, boolean isPartial) {
-        return "pulled-" + name + "-" + nr + (isPartial ? "-partial" : "");
-    }
-
-    static boolean isTargetSnapshot(String name, String snapshot) {
-        return snapshot.matches("pulled-" + name + "-[0-9]+(-partial)?");
+        return SnapshotKind.pulledName(name, nr, isPartial);
     }
 
     /// The result is empty if every pull so far has skipped files.
@@ -101,7 +89,7 @@ public final class MirrorRules {
         var days = new HashSet<Long>();
         int count = 0;
         for (var snapshot : all.reversed()) {
-            if (isTargetSnapshot(record.getName(), snapshot.getName())) {
+            if (SnapshotKind.PULLED.includes(snapshot, record.getName())) {
                 boolean isDaily = days.add(snapshot.getCreatedSeconds() / DAY_SECONDS) && days.size() <= record.getKeepDaily();
                 if (++count > record.getKeepLast() && !isDaily && !needed.contains(snapshot.getNr())) {
                     expired.add(snapshot.getName());

@@ -8,6 +8,7 @@ import dev.cairn.proto.MirrorMoment;
 import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.ScannedFile;
 import dev.cairn.text.Reason;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -102,7 +103,7 @@ public final class MirrorServer {
         }
         held.ifPresentOrElse(moment -> MirrorRules.hold(record, moment), () -> record.clearHeld().clearWhole());
         // The record comes first, so that no snapshot is ever without one.
-        var name = MirrorRules.sourceSnapshot(begin.getName(), ThreadLocalRandom.current().nextLong());
+        var name = SnapshotKind.mirrorBaseName(begin.getName(), ThreadLocalRandom.current().nextLong());
         volume.save(record.setWarnAfterSec(begin.getWarnAfterSec()).setPath(TreePaths.bytes(path))
                 .setPending(MirrorMoment.newBuilder().setSnapshot(name).setCreatedSec(Instant.now().getEpochSecond())).build());
         volume.deleteSourceSnapshots(begin.getName(), snapshot -> snapshot.getName().equals(record.getHeld().getSnapshot())
@@ -149,10 +150,8 @@ public final class MirrorServer {
     }
 
     private void verify(MirrorFrame.Begin begin) throws IOException {
-        boolean isOwn = TreePaths.text(recordOf(begin).getPath()).equals(path)
-                && MirrorRules.isSourceSnapshot(begin.getName(), begin.getBase());
-        var info = isOwn ? volume.snapshot(begin.getBase()) : null;
-        if (info == null) {
+        var info = TreePaths.text(recordOf(begin).getPath()).equals(path) ? volume.snapshot(begin.getBase()) : null;
+        if (info == null || !SnapshotKind.MIRROR_BASE.includes(info, begin.getName())) {
             throw new IOException("the snapshot of the last pull is gone: pull, and verify again");
         }
         try (var tree = new SnapshotTree(volume, info, TreePaths.join(path, TreePaths.text(begin.getVerify().getBelow())));

@@ -18,6 +18,7 @@ import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.StatVolumeReply;
 import dev.cairn.proto.SyncMount;
+import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotNodes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -117,6 +118,11 @@ public final class MirrorVolume implements AutoCloseable {
         change(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name)));
     }
 
+    /// Tells compaction and tiers that a target's snapshots stay. A server before version 0.8 refuses, which only leaves them waiting.
+    void endPulls(String mirror) throws IOException {
+        live.ask(AdminRequest.newBuilder().setChangeSnapshots(ChangeSnapshots.newBuilder().setEndMirror(mirror)));
+    }
+
     private SnapshotInfo change(ChangeSnapshots.Builder change) throws IOException {
         var changed = live.ask(AdminRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
         if (!changed.getRefused().isEmpty()) {
@@ -189,7 +195,7 @@ public final class MirrorVolume implements AutoCloseable {
 
     void deleteSourceSnapshots(String name, Predicate<SnapshotInfo> isKept) throws IOException {
         for (var snapshot : snapshots()) {
-            if (MirrorRules.isSourceSnapshot(name, snapshot.getName()) && !isKept.test(snapshot)) {
+            if (SnapshotKind.MIRROR_BASE.includes(snapshot, name) && !isKept.test(snapshot)) {
                 deleteSnapshot(snapshot.getName());
             }
         }
@@ -201,6 +207,7 @@ public final class MirrorVolume implements AutoCloseable {
             try (var staging = new StagingArea(this, record.getDir())) {
                 staging.lock();
                 staging.clear();
+                endPulls(record.getName());
                 write(record, null);
             }
         } else {

@@ -95,6 +95,7 @@ public final class Promotion {
         }
         target.save(record.setPhase(MirrorRecord.Phase.PROMOTING));
         target.staging.clear();
+        volume.endPulls(record.getName());
         if (record.hasPending()) {
             restore.accept(moment.getLocalSnapshot());
             target.save(record.setHeld(moment.toBuilder().setLocalNr(obtainSnapshot(moment).getNr())).clearPending());

@@ -12,6 +12,7 @@ import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.UnreadableFile;
 import dev.cairn.text.Reason;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
@@ -143,12 +144,13 @@ public final class Pull {
 
     /// The snapshot of an interrupted attempt serves again, so that a timer's attempts do not use up the volume's snapshots.
     private SnapshotInfo saveFormerFiles() throws IOException {
-        var prefix = "before-resync-" + target.record().getName() + "-";
+        var name = target.record().getName();
         int heldNr = target.record().getHeld().getLocalNr();
         var saved = volume.snapshots().reversed().stream()
-                .filter(snapshot -> snapshot.getNr() > heldNr && snapshot.getName().matches(prefix + "[0-9]+")).findFirst().orElse(null);
+                .filter(snapshot -> snapshot.getNr() > heldNr && SnapshotKind.BEFORE_RESYNC.includes(snapshot, name))
+                .findFirst().orElse(null);
         if (saved == null || target.foreignChange(saved, _ -> false) != null) {
-            saved = volume.createSnapshot(prefix + nextSnapshotNr());
+            saved = volume.createSnapshot(SnapshotKind.beforeResyncName(name, nextSnapshotNr()));
         }
         observer.note("snapshot " + saved.getName() + " has the directory's former files, until you delete it");
         return saved;

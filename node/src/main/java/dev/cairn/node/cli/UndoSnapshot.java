@@ -7,6 +7,7 @@ import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.DiffSnapshots;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.UndoSnapshots;
 import java.io.IOException;
 import java.math.BigDecimal;
@@ -76,7 +77,7 @@ public record UndoSnapshot(VolumeCommand command, VolumePath path, String name) 
         var all = new ArrayList<SnapshotInfo>();
         command.eachPage(askedDirectory(), request -> request.setGetSnapshots(GetSnapshots.getDefaultInstance()),
                 page -> all.addAll(page.getSnapshots().getSnapshotsList()));
-        return UndoSnapshots.ownAtLimit(name, all);
+        return UndoSnapshots.ownAtLimit(SnapshotInfo.newBuilder().setName(name), all);
     }
 
     private static Optional<String> oldest(List<SnapshotInfo> own, String source) {
@@ -86,7 +87,7 @@ public record UndoSnapshot(VolumeCommand command, VolumePath path, String name) 
     /// The volume compares each file with the snapshot again when it removes the file.
     private boolean canReuse(List<SnapshotInfo> own) {
         // Names sort by the clock of the commands. That of a compliance volume can be far behind.
-        if (own.isEmpty() || own.getLast().getName().compareTo(UndoSnapshots.name(Instant.now().minus(REUSED_WITHIN), 0)) < 0
+        if (own.isEmpty() || own.getLast().getName().compareTo(SnapshotKind.undoName(Instant.now().minus(REUSED_WITHIN), 0)) < 0
                 || !Files.exists(path.below(path.snapshots().resolve(own.getLast().getName())), LinkOption.NOFOLLOW_LINKS)
                 // The diff leaves out the directories that the caller may not list.
                 || !path.nearestReadableDirectory().startsWith(path.live().resolve("..").normalize())) {

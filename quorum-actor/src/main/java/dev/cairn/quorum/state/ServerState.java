@@ -114,6 +114,7 @@ public final class ServerState {
             case BODY_NOT_SET -> throw new IllegalStateException(
                     "event %d is of a kind that this version does not know".formatted(event.getNr()));
         }
+        event.getMirrorEndedSnapshotsList().forEach(snapshots::endMirror);
         if (event.hasParking()) parking = event.getParking();
         epochs = epochs.after(event);
         eventNr = event.getNr();

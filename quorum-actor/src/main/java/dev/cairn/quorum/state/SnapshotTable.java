@@ -4,10 +4,12 @@ import dev.cairn.allocator.SpacePools;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.RunRef;
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotSummary;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.StoredSnapshots;
+import dev.cairn.transaction.SnapshotPeriod;
 import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.List;
@@ -84,6 +86,10 @@ public final class SnapshotTable {
         pools.deleteSnapshot(index(nr));
     }
 
+    void endMirror(int nr) {
+        rows.computeIfPresent(nr, (_, row) -> new Row(row.info.toBuilder().setMirrorEnded(true).build(), row.manifest));
+    }
+
     private int index(int nr) {
         return rows.headMap(nr).size();
     }
@@ -117,6 +123,11 @@ public final class SnapshotTable {
     /// Oldest first.
     public Stream<SnapshotInfo> all() {
         return rows.values().stream().map(Row::info);
+    }
+
+    /// All snapshots and their schedule, from which their ends follow.
+    public SnapshotList list() {
+        return SnapshotList.newBuilder().addAllSnapshots(all().toList()).setSchedule(schedule).build();
     }
 
     /// Oldest first.

@@ -16,7 +16,7 @@ import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.Volume;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.MissingContents;
-import dev.cairn.transaction.TemporarySnapshots;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -50,14 +50,12 @@ public final class PointMaker {
     private final Copier copier;
     private final Consumer<Duration> pause;
     private final PointFile file;
-    private final String snapshotName;
 
     public PointMaker(TierContext context, Copier copier, Consumer<Duration> pause) {
         this.context = context;
         this.copier = copier;
         this.pause = pause;
         file = new PointFile(context.state());
-        snapshotName = TemporarySnapshots.nameFor(context.tier().name());
     }
 
     /// An attempt that fails leaves its reason in the [PointFile], where `cairn tier status` finds it.
@@ -71,7 +69,7 @@ public final class PointMaker {
             if (lock == null) {
                 return false;
             }
-            context.volume().deleteTemporarySnapshots(other -> other.getName().equals(snapshotName));
+            context.volume().deleteTemporarySnapshots(other -> SnapshotKind.RESTORE_POINT.includes(other, context.tier().name()));
             var state = file.read().toBuilder();
             boolean due = isDue(policy, once);
             if (due) {
@@ -116,7 +114,8 @@ public final class PointMaker {
             } else if (!state.getChain().hasMissingContents()) {
                 adoptOlderChain(state);
             }
-            fromSnapshot(context.volume().createSnapshot(snapshotName), state, wanted);
+            var name = SnapshotKind.restorePointName(context.tier().name(), context.volume().snapshots().getSnapshotsList());
+            fromSnapshot(context.volume().createSnapshot(name), state, wanted);
         } catch (IOException e) {
             state.setTrouble(Reason.of(e));
         }

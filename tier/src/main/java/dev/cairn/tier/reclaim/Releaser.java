@@ -16,7 +16,7 @@ import dev.cairn.tier.TierFile;
 import dev.cairn.tier.Volume;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.StoreException.Kind;
-import dev.cairn.transaction.TemporarySnapshots;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -104,7 +104,7 @@ public final class Releaser {
         void run(long freeBytesMin) throws IOException {
             snapshots = volume.snapshots();
             hasRoom = ReleaseRules.hasRoom(policy, volume.space(), freeBytesMin);
-            if (wantedBytes > 0 && snapshots.getSnapshotsList().stream().anyMatch(TemporarySnapshots::isTemporary)) {
+            if (wantedBytes > 0 && snapshots.getSnapshotsList().stream().anyMatch(SnapshotKind.RESTORE_POINT::includes)) {
                 if (hasRoom) {
                     return;
                 }

@@ -6,7 +6,7 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.text.Json;
 import dev.cairn.tier.TierState;
-import dev.cairn.transaction.SnapshotExpiry;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.util.List;
 import java.util.TreeMap;
@@ -15,7 +15,7 @@ import org.jspecify.annotations.NullMarked;
 /// Decides whether blocks that a snapshot has are released. That frees nothing now, and a reader would need as many blocks again. So
 /// beside a single snapshot they stay online. But where snapshots take turns, each new one inherits every online block, and waiting
 /// would never end. There the blocks are released, and become free when today's snapshots have gone.
-/// [SnapshotExpiry] says which is the case.
+/// [SnapshotKind] says which is the case.
 ///
 /// Such a deferred free counts towards `release.keep-free`. Otherwise every round would release more, until nothing was online.
 @NullMarked
@@ -26,17 +26,15 @@ final class SnapshotRotation {
 
     private final RotationState before;
     private final List<SnapshotInfo> snapshots;
-    private final long nowSeconds;
-    private final List<SnapshotInfo> lasting;
+    private final List<SnapshotInfo> goingSoon;
     private final boolean rotates;
     private final TreeMap<Integer, DeferredFree> deferredByNewest = new TreeMap<>();
 
     private SnapshotRotation(RotationState before, SnapshotList list, long nowSeconds) {
         this.before = before;
-        this.nowSeconds = nowSeconds;
         snapshots = list.getSnapshotsList();
-        lasting = SnapshotExpiry.lasting(snapshots, nowSeconds);
-        rotates = snapshots.stream().anyMatch(one -> SnapshotExpiry.rotates(one, snapshots, nowSeconds));
+        goingSoon = snapshots.stream().filter(one -> SnapshotKind.goesSoon(one, list, nowSeconds)).toList();
+        rotates = snapshots.stream().anyMatch(one -> SnapshotKind.rotates(one, list, nowSeconds));
         before.getDeferredList().forEach(deferred -> defer(holders(deferred), deferred.getBytes()));
     }
 
@@ -65,9 +63,8 @@ final class SnapshotRotation {
         return rotates && deferredBytes() < missingBytes;
     }
 
-    /// A schedule may keep a monthly snapshot for years, which is too long to wait for room.
     boolean goSoon(List<SnapshotInfo> holders) {
-        return holders.stream().allMatch(one -> !lasting.contains(one) && SnapshotExpiry.isWithinTurn(one, nowSeconds));
+        return goingSoon.containsAll(holders);
     }
 
     /// @param holders the snapshots that have these released bytes, the oldest first

@@ -14,7 +14,7 @@ import dev.cairn.tier.agent.Schedule.Job;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.ObjectKeys;
 import dev.cairn.tier.store.ObjectStore;
-import dev.cairn.transaction.TemporarySnapshots;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
@@ -105,7 +105,7 @@ class ExpiryQueueTest {
 
     @Test
     void an_object_waits_for_its_snapshot() throws IOException {
-        var snapshot = volume.createSnapshot(TemporarySnapshots.nameFor("other"));
+        var snapshot = volume.createSnapshot(SnapshotKind.restorePointName("other", List.of()));
         days(1, "report");
         days(8);
         assertThat(contents()).hasSize(2);

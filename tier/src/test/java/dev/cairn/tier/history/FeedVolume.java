@@ -40,8 +40,7 @@ import dev.cairn.tier.Volume;
 import dev.cairn.tier.health.CommittedTier;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
-import dev.cairn.transaction.SnapshotExpiry;
-import dev.cairn.transaction.TemporarySnapshots;
+import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import java.io.IOException;
@@ -202,7 +201,7 @@ final class FeedVolume extends ModelVolume {
         long exact = commit();
         var made = SnapshotInfo.newBuilder().setNr((int) ++lastNumber).setName(name).setSeq(exact % 2 == 0 ? exact : lagging)
                 .setCreatedSeconds(nowSeconds()).setScheduled(schedule.getDaily() > 0 && name.startsWith("daily"));
-        var info = made.setInSeries(SnapshotExpiry.formsSeries(made, List.copyOf(frozen.keySet()))).build();
+        var info = made.setInSeries(SnapshotKind.formsSeries(made, List.copyOf(frozen.keySet()))).build();
         var snapshot = new FeedVolume(new Turns(), InstantSource.fixed(Instant.ofEpochSecond(nowSeconds())), memory.copyOfItems());
         snapshot.releasedVersions.putAll(releasedVersions);
         frozen.put(info, snapshot);
@@ -212,7 +211,7 @@ final class FeedVolume extends ModelVolume {
 
     @Override
     public void deleteTemporarySnapshots(Predicate<SnapshotInfo> test) {
-        frozen.keySet().removeIf(test.and(TemporarySnapshots::isTemporary));
+        frozen.keySet().removeIf(test.and(SnapshotKind.RESTORE_POINT::includes));
     }
 
     @Override

@@ -24,7 +24,7 @@ import dev.cairn.tier.reclaim.BucketSweep;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.ObjectKeys;
 import dev.cairn.tier.store.RestorePoints;
-import dev.cairn.transaction.TemporarySnapshots;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -263,7 +263,7 @@ class PointMakerTest {
         volume.remove("d/sub1");
         volume.write("d/1");
         // This is what a killed agent leaves.
-        volume.createSnapshot(TemporarySnapshots.nameFor(TIER.name()));
+        volume.createSnapshot(SnapshotKind.restorePointName(TIER.name(), List.of()));
         new PointFile(context.state()).write(state().toBuilder().setUnderWay(true).build());
         run(Job.POINT);
         requirePoints(1);

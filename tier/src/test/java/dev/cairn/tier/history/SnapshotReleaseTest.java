@@ -11,6 +11,7 @@ import dev.cairn.tier.TierFile;
 import dev.cairn.tier.agent.Jobs;
 import dev.cairn.tier.agent.Schedule;
 import dev.cairn.tier.reclaim.HeldFiles;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -134,9 +135,9 @@ class SnapshotReleaseTest {
         passDays(1);
         now = now.plus(Duration.ofDays(40));
         write("new", 13);
-        volume.createSnapshot("mirror-first");
+        volume.createSnapshot(SnapshotKind.mirrorBaseName("far", 1));
         assertThat(passDays(2)).isEqualTo(3);
-        turn("mirror-first", "mirror-second");
+        turn(SnapshotKind.mirrorBaseName("far", 1), SnapshotKind.mirrorBaseName("far", 2));
         assertThat(passDays(1)).isEqualTo(3);
         assertThat(volume.freePercent).isEqualTo(10);
     }

@@ -2,7 +2,7 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
-import dev.cairn.transaction.TemporarySnapshots;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -24,7 +24,7 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
         if (own.getUnreadableFiles() > 0)
             throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status --all DIR' names them");
         for (var snapshot : snapshots(mount(dir)).getSnapshotsList())
-            if (snapshot.getOfflineBlocks() > 0 && !TemporarySnapshots.isTemporary(snapshot))
+            if (snapshot.getOfflineBlocks() > 0 && !SnapshotKind.RESTORE_POINT.includes(snapshot))
                 throw new CommandFailure("snapshot " + snapshot.getName() + " has offline files, which may be in this tier alone: copy out what you need of it while an agent runs, and then delete it");
         print("plan       remove the policy; %d files lose their copy in tier %s, and %d deleted files can no longer be undeleted from it",
                 own.getCopiedFiles(), name, tier.requireRemovable());

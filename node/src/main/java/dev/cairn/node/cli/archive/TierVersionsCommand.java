@@ -27,7 +27,7 @@ import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.Stores;
-import dev.cairn.transaction.UndoSnapshots;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -176,7 +176,7 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
 
     /// It expires also for root, because older scripts do not know that they would have to delete it.
     private Optional<UndoSnapshot> undoSnapshot(Path target) throws IOException {
-        var undo = UndoSnapshots.expiringName(Instant.now(), Libc.effectiveUid());
+        var undo = SnapshotKind.expiringUndoName(Instant.now(), Libc.effectiveUid());
         return withoutSnapshot || statVolume(target.getParent()).getFormat() < Formats.V3 ? Optional.empty()
                 : Optional.of(new UndoSnapshot(this, VolumePath.of(target), undo));
     }

@@ -11,9 +11,9 @@ import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SpaceReport;
-import dev.cairn.quorum.state.SnapshotPeriod;
 import dev.cairn.quorum.state.SnapshotTable;
 import dev.cairn.text.Bytes;
+import dev.cairn.transaction.SnapshotPeriod;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -74,7 +74,7 @@ final class SnapshotCommand extends Cairn.Subcommand {
         @Override
         public void run() {
             var changed = changeSnapshots(mount(), ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)
-                    .setRetainedUntil(until == null ? 0 : RetainCommand.seconds(this, until))));
+                    .setManual(true).setRetainedUntil(until == null ? 0 : RetainCommand.seconds(this, until))));
             var made = changed.getSnapshot();
             if (json) {
                 json(made);

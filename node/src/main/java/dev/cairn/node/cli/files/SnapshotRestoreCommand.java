@@ -23,7 +23,7 @@ import dev.cairn.proto.SnapshotRestored;
 import dev.cairn.proto.SyncMount;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.store.Catalogue;
-import dev.cairn.transaction.UndoSnapshots;
+import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.math.BigDecimal;
 import java.nio.file.Files;
@@ -263,7 +263,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     }
 
     private UndoSnapshot undoSnapshot(VolumePath path) {
-        return new UndoSnapshot(this, path, UndoSnapshots.name(Instant.now(), Libc.effectiveUid()));
+        return new UndoSnapshot(this, path, SnapshotKind.undoName(Instant.now(), Libc.effectiveUid()));
     }
 
     /// Returns the snapshot's number, or 0 if the restore can do without it.
@@ -281,7 +281,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         var undo = made.getName();
         result.setUndoSnapshot(undo);
         say("snapshot", undo + " has the present state, "
-                + (Libc.effectiveUid() == 0 ? "until you delete it" : "for up to " + UndoSnapshots.OF_USERS_KEPT.toDays() + " days"));
+                + (Libc.effectiveUid() == 0 ? "until you delete it" : "for up to " + SnapshotKind.AGE_MAX.toDays() + " days"));
         var options = "--undo " + name + (deletesNames ? " --delete" : "") + (plan.leavesPath() ? " --follow-moves" : "");
         result.addAllUndoArguments(List.of(("snapshot restore " + options + " " + undo).split(" ")))
                 .addUndoArguments(FileNames.text(path.live()));

@@ -11,6 +11,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.transaction.SnapshotKind;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -80,7 +81,7 @@ final class CutDesk {
         if (queued.contains(asked) || served.contains(asked)) {
             return;
         }
-        snapshots.obstacle(asked.create.getName())
+        snapshots.obstacle(SnapshotKind.wantedBy(asked.create))
                 .ifPresentOrElse(why -> answer(draft, asked, SnapshotDesk.refused(why)), () -> queued.add(asked));
     }
 

@@ -9,16 +9,16 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotInfoOrBuilder;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
-import dev.cairn.quorum.state.SnapshotPeriod;
 import dev.cairn.quorum.state.SnapshotTable;
-import dev.cairn.transaction.SnapshotExpiry;
+import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotNodes;
-import dev.cairn.transaction.TemporarySnapshots;
+import dev.cairn.transaction.SnapshotPeriod;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.UndoSnapshots;
@@ -96,13 +96,22 @@ final class SnapshotDesk {
         if (state.format() < Formats.V3) return refused(NEEDS_FORMAT);
         return switch (change.getBodyCase()) {
             case SCHEDULE -> schedule(draft, change.getSchedule());
+            case END_MIRROR -> endMirror(draft, change.getEndMirror());
             case CREATE, CUT, DELETE -> throw new IllegalArgumentException(change.getBodyCase() + " may have to wait");
             case BODY_NOT_SET -> refused("the server does not know this request: upgrade its node");
         };
     }
 
-    /// Why no snapshot of this name can be made now.
-    Optional<String> obstacle(String name) {
+    /// Older versions replay the event's body, which changes nothing, and pass over the rest.
+    private SnapshotsChanged endMirror(DecisionDraft draft, String mirror) {
+        var pulled = state.snapshots().all().filter(info -> SnapshotKind.PULLED.includes(info, mirror)).map(SnapshotInfo::getNr).toList();
+        draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(state.snapshots().schedule()).addAllMirrorEndedSnapshots(pulled));
+        return SnapshotsChanged.getDefaultInstance();
+    }
+
+    /// Why this snapshot cannot be made now.
+    Optional<String> obstacle(SnapshotInfoOrBuilder wanted) {
+        var name = wanted.getName();
         var table = state.snapshots();
         if (state.format() < Formats.V3) return Optional.of(NEEDS_FORMAT);
         if (!NAME.matcher(name).matches())
@@ -111,7 +120,7 @@ final class SnapshotDesk {
         if (table.count() >= SNAPSHOTS_MAX) return Optional.of("the volume has " + SNAPSHOTS_MAX + " snapshots: delete one first");
         if (table.lastNr() == SnapshotNodes.NR_MAX || state.nextInodeGroup() > SnapshotNodes.INO_MAX / Tx.GROUP_INODES)
             return Optional.of("the volume has used up the inode numbers for snapshots");
-        if (missingBlocks() <= 0) return UndoSnapshots.obstacle(name, table.all().toList(), table.lastNr());
+        if (missingBlocks() <= 0) return UndoSnapshots.obstacle(wanted, table.all().toList(), table.lastNr());
         return Optional.of("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize DIR'"
                 .formatted(Math.ceilDiv(missingBlocks() * SpacePools.METADATA_BLOCK_BYTES, 1 << 20)));
     }
@@ -121,17 +130,16 @@ final class SnapshotDesk {
     }
 
     SnapshotsChanged create(DecisionDraft draft, ChangeSnapshots.Create create, String caveat, long nowSeconds) {
-        return create(draft, SnapshotInfo.newBuilder().setName(create.getName()).setRetainedUntil(create.getRetainedUntil())
-                .setCaveat(caveat).setCreatedSeconds(nowSeconds));
+        return create(draft, SnapshotKind.wantedBy(create).setCaveat(caveat).setCreatedSeconds(nowSeconds));
     }
 
     private SnapshotsChanged create(DecisionDraft draft, SnapshotInfo.Builder info) {
-        var obstacle = obstacle(info.getName());
+        var obstacle = obstacle(info);
         if (obstacle.isPresent()) return refused(obstacle.get());
         info.setNr(state.snapshots().lastNr() + 1).setSeq(horizon.getAsLong()).setFiles(state.totals().inodes())
                 .setOfflineBlocks(state.totals().ofVolume(Total.OFFLINE)).setInoPrefix(freePrefix(info.getName()));
-        info.setInSeries(SnapshotExpiry.formsSeries(info, state.snapshots().all().toList())
-                || (SnapshotExpiry.isManual(info) && info.getCreatedSeconds() <= seriesOpenUntilSeconds));
+        info.setInSeries(SnapshotKind.formsSeries(info, state.snapshots().all().toList())
+                || (SnapshotKind.MANUAL.includes(info) && info.getCreatedSeconds() <= seriesOpenUntilSeconds));
         draft.emit(ServerEvent.newBuilder().setSnapshotCreated(info));
         draft.pushGrowth();
         return SnapshotsChanged.newBuilder().setSnapshot(info).build();
@@ -156,7 +164,7 @@ final class SnapshotDesk {
         } else if (isOld && found.orElseThrow().getNr() > lastNrBeforeTerm) {
             answer(draft, request, refused("the request was delayed, and snapshot " + delete.getName() + " may be a newer one: try again"));
         } else {
-            if (SnapshotExpiry.isManual(found.orElseThrow())) seriesOpenUntilSeconds = nowSeconds + SERIES_GAP_MAX.toSeconds();
+            if (SnapshotKind.MANUAL.includes(found.orElseThrow())) seriesOpenUntilSeconds = nowSeconds + SERIES_GAP_MAX.toSeconds();
             delete(draft, found.orElseThrow(), request);
         }
     }
@@ -203,16 +211,15 @@ final class SnapshotDesk {
     /// Deletes the snapshots that have expired, and returns whether a new one is due and can be made.
     boolean tick(DecisionDraft draft, long nowSeconds) {
         trouble = "";
-        state.snapshots().all().filter(info -> UndoSnapshots.hasExpired(info, nowSeconds)).toList().forEach(info -> delete(draft, info));
-        state.snapshots().all().filter(TemporarySnapshots::isTemporary)
-                .filter(info -> TemporarySnapshots.mustGo(info, state.report(), nowSeconds)).toList().forEach(info -> delete(draft, info));
+        state.snapshots().all().filter(info -> SnapshotKind.mustGo(info, state::report, nowSeconds)).toList()
+                .forEach(info -> delete(draft, info));
         boolean wanted = false;
         for (var period : SnapshotPeriod.values()) {
             expire(draft, period);
             if (!isDue(period, nowSeconds)) continue;
             makeRoom(draft, period, nowSeconds);
             var name = period.nameAt(nowSeconds);
-            var obstacle = obstacle(name);
+            var obstacle = obstacle(SnapshotInfo.newBuilder().setName(name).setScheduled(true));
             if (!leases.isDeleting()) obstacle.ifPresent(why -> trouble = "cannot make " + name + ": " + why);
             wanted |= obstacle.isEmpty();
         }

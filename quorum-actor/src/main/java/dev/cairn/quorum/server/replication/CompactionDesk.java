@@ -14,7 +14,7 @@ import dev.cairn.quorum.server.decision.WithheldBlocks;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.planner.Occupancy;
 import dev.cairn.replication.planner.Spread;
-import dev.cairn.transaction.SnapshotExpiry;
+import dev.cairn.transaction.SnapshotKind;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -97,7 +97,7 @@ final class CompactionDesk {
     }
 
     private List<SnapshotInfo> lastingSnapshots() {
-        return SnapshotExpiry.lasting(state.snapshots().all().toList(), unixSeconds.getAsLong());
+        return SnapshotKind.lasting(state.snapshots().list(), unixSeconds.getAsLong());
     }
 
     void describe(CopiesReport.Builder report) {

@@ -15,7 +15,7 @@ import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
-import dev.cairn.transaction.SnapshotExpiry;
+import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.UndoSnapshots;
 import java.time.Duration;
 import java.time.Instant;
@@ -28,6 +28,8 @@ import org.junit.jupiter.api.Test;
 
 /// The server's histories, with snapshots made and deleted at random. The model lists every block of every snapshot.
 class SnapshotHistoryTest {
+    private static final String MIRROR_BASE = SnapshotKind.mirrorBaseName("b", 1);
+
     private record Blocks(BitSet metadata, BitSet data) {}
 
     private final TreeMap<String, Blocks> model = new TreeMap<>();
@@ -194,7 +196,7 @@ class SnapshotHistoryTest {
     }
 
     private List<String> lastingAfterDays(int days) {
-        return SnapshotExpiry.lasting(volume.state.snapshots().all().toList(), Duration.ofDays(days).toSeconds()).stream()
+        return SnapshotKind.lasting(volume.state.snapshots().list(), Duration.ofDays(days).toSeconds()).stream()
                 .map(SnapshotInfo::getName).toList();
     }
 
@@ -203,14 +205,58 @@ class SnapshotHistoryTest {
         newVolume();
         schedule(1, 0, 0);
         tick(Instant.EPOCH);
-        for (var name : List.of("@restore-point.cold", "mirror-b-1", "pulled-b-1", UndoSnapshots.name(Instant.EPOCH, 1))) {
+        for (var name : List.of("@restore-point.cold", MIRROR_BASE, "pulled-b-1", SnapshotKind.undoName(Instant.EPOCH, 1))) {
             change(create(name, 0));
             change(delete(name, false));
             change(create(name, 0));
         }
         change(create("audit", 0));
         assertThat(lastingAfterDays(1)).containsExactly("audit");
-        assertThat(lastingAfterDays(36)).containsExactly("mirror-b-1", "pulled-b-1", "audit");
+        assertThat(lastingAfterDays(36)).containsExactly(MIRROR_BASE, "pulled-b-1", "audit");
+    }
+
+    @Test
+    void an_operators_snapshot_stays_whatever_its_name() {
+        for (var name : List.of("@restore-point.cold", MIRROR_BASE, "pulled-b-1", SnapshotKind.undoName(Instant.EPOCH, 1))) {
+            newVolume();
+            var create = create(name, 0);
+            create.getCreateBuilder().setManual(true);
+            assertThat(UndoSnapshots.permits(change(create).getSnapshot(), 1)).isFalse();
+            volume.restartServer();
+            assertThat(lastingAfterDays(1)).containsExactly(name);
+            assertThat(tick("1971-01-01T00:00")).containsExactly(name);
+            assertThat(SnapshotKind.restorePointName("cold", volume.state.snapshots().all().toList())).isNotEqualTo(name);
+        }
+    }
+
+    @Test
+    void snapshots_that_only_an_operator_deletes_are_expected_to_stay() {
+        var lasting = List.of(SnapshotKind.beforeResyncName("b", 1), "mirror-1", SnapshotKind.undoName(Instant.EPOCH, 0), "pulled-b-1");
+        newVolume();
+        lasting.forEach(name -> change(create(name, 0)));
+        change(create("pulled-b-1-1", 0));
+        change(ChangeSnapshots.newBuilder().setEndMirror("b"));
+        volume.restartServer();
+        assertThat(lastingAfterDays(1)).isEqualTo(lasting);
+    }
+
+    @Test
+    void the_schedule_deletes_each_snapshot_at_the_predicted_time() {
+        newVolume();
+        schedule(3, 2, 2);
+        var predicted = new TreeMap<String, Long>();
+        for (var now = Instant.parse("2026-12-31T20:00:00Z"); now.isBefore(Instant.parse("2027-02-02T00:00:00Z"));
+                now = now.plusSeconds(3600)) {
+            long nowSeconds = now.getEpochSecond();
+            var names = tick(now);
+            var all = volume.state.snapshots().list();
+            for (var info : all.getSnapshotsList()) {
+                long goneBy = SnapshotKind.goneBySeconds(info, all, nowSeconds).orElseThrow();
+                assertThat(predicted.computeIfAbsent(info.getName(), _ -> goneBy)).isEqualTo(goneBy);
+            }
+            predicted.values().removeIf(goneBy -> goneBy <= nowSeconds);
+            assertThat(names).containsExactlyInAnyOrderElementsOf(predicted.keySet());
+        }
     }
 
     @Test
@@ -231,13 +277,13 @@ class SnapshotHistoryTest {
     @Test
     void the_undo_snapshots_of_users_are_limited_and_expire_after_a_week() {
         newVolume();
-        var ofRoot = change(create(UndoSnapshots.name(Instant.EPOCH, 0), 0)).getSnapshot();
+        var ofRoot = change(create(SnapshotKind.undoName(Instant.EPOCH, 0), 0)).getSnapshot();
         for (int uid = 1; uid <= 9; uid++) {
             for (int made = 0; made <= 16; made++) {
-                var name = UndoSnapshots.name(Instant.ofEpochSecond(made), uid);
+                var name = SnapshotKind.undoName(Instant.ofEpochSecond(made), uid);
                 assertThat(change(create(name, 0)).hasSnapshot()).as(name).isEqualTo(uid < 9 && made < 16);
-                assertThat(UndoSnapshots.permits(delete(name, false).build(), 1)).isEqualTo(uid == 1);
-                assertThat(UndoSnapshots.permits(create(name, Long.MAX_VALUE).build(), uid)).isFalse();
+                assertThat(UndoSnapshots.permits(SnapshotInfo.newBuilder().setName(name), 1)).isEqualTo(uid == 1);
+                assertThat(UndoSnapshots.permits(SnapshotKind.wantedBy(create(name, Long.MAX_VALUE).getCreate()), uid)).isFalse();
             }
         }
         var then = Instant.ofEpochSecond(ofRoot.getCreatedSeconds());

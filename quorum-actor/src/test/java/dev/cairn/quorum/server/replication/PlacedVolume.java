@@ -32,7 +32,7 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.Spread;
-import dev.cairn.transaction.SnapshotExpiry;
+import dev.cairn.transaction.SnapshotKind;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -140,7 +140,7 @@ public final class PlacedVolume {
         int nr = state.snapshots().lastNr() + 1;
         var info = SnapshotInfo.newBuilder().setNr(nr).setName("s" + nr).setScheduled(scheduled).setCreatedSeconds(seconds());
         draft.emit(ServerEvent.newBuilder()
-                .setSnapshotCreated(info.setInSeries(SnapshotExpiry.formsSeries(info, state.snapshots().all().toList()))));
+                .setSnapshotCreated(info.setInSeries(SnapshotKind.formsSeries(info, state.snapshots().all().toList()))));
         return nr;
     }
 

@@ -1,6 +1,7 @@
-package dev.cairn.quorum.state;
+package dev.cairn.transaction;
 
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;
@@ -8,9 +9,11 @@ import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.NullMarked;
 
-/// The kinds of scheduled snapshots. A name has the hour at which its period begins in UTC, in one form for all kinds, because Samba
-/// takes only one form for a share.
+/// The calendar of [SnapshotKind#SCHEDULED]. A name has the hour at which its period begins in UTC, in one form for all periods, because
+/// Samba takes only one form for a share.
+@NullMarked
 public enum SnapshotPeriod {
     MONTHLY("monthly-", ChronoUnit.MONTHS),
     DAILY("daily-", ChronoUnit.DAYS),
@@ -42,6 +45,13 @@ public enum SnapshotPeriod {
     public List<SnapshotInfo> expired(List<SnapshotInfo> snapshots, SnapshotSchedule schedule) {
         var made = snapshots.stream().filter(info -> of(info).orElse(null) == this).toList();
         return made.subList(0, Math.max(0, made.size() - kept(schedule)));
+    }
+
+    /// When so many newer snapshots of this period will exist that the schedule deletes this one.
+    long endSeconds(SnapshotInfo snapshot, SnapshotList all, long nowSeconds) {
+        long newer = all.getSnapshotsList().stream().filter(info -> info.getNr() > snapshot.getNr() && of(info).orElse(null) == this)
+                .count();
+        return Math.max(nowSeconds, start(nowSeconds).plus(kept(all.getSchedule()) - newer, length).toEpochSecond(ZoneOffset.UTC));
     }
 
     /// The name of the snapshot for the period that has this time.
