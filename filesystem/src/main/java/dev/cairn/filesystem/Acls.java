@@ -18,6 +18,22 @@ public final class Acls {
     public static final byte[] ACCESS = "system.posix_acl_access".getBytes(StandardCharsets.US_ASCII),
             DEFAULT = "system.posix_acl_default".getBytes(StandardCharsets.US_ASCII);
 
+    /// XFS shows root each ACL under one of these names too, and copying programs bring them along. Setting one on XFS sets the ACL.
+    private static final byte[] XFS_ACCESS = "trusted.SGI_ACL_FILE".getBytes(StandardCharsets.US_ASCII),
+            XFS_DEFAULT = "trusted.SGI_ACL_DEFAULT".getBytes(StandardCharsets.US_ASCII);
+
+    public static boolean isXfsAlias(byte[] name) {
+        return Arrays.equals(name, XFS_ACCESS) || Arrays.equals(name, XFS_DEFAULT);
+    }
+
+    /// Replaces an ACL, or removes it if `value` is null. The alias of the former ACL goes too, or a copy to XFS would bring that ACL back.
+    static void store(Tx tx, Inode inode, byte[] name, byte[] value) {
+        byte[] former = Xattrs.valueOrNull(tx, inode, name);
+        if (former != null && !Arrays.equals(former, value)) Xattrs.drop(tx, inode, isAccess(name) ? XFS_ACCESS : XFS_DEFAULT);
+        if (value == null) Xattrs.drop(tx, inode, name);
+        else Xattrs.put(tx, inode, name, value);
+    }
+
     public static boolean isAcl(byte[] name) {
         return Arrays.equals(name, ACCESS) || Arrays.equals(name, DEFAULT);
     }
@@ -44,7 +60,7 @@ public final class Acls {
         var acl = stored(tx, inode, ACCESS);
         if (acl == null) return;
         acl.follow(inode.mode);
-        Xattrs.put(tx, inode, ACCESS, acl.bytes());
+        store(tx, inode, ACCESS, acl.bytes());
     }
 
     /// Gives a new inode, whose mode is what its maker asked for, the permissions it is to have: the directory's default

@@ -166,12 +166,12 @@ public final class Xattrs {
         if (old != null && create) throw EEXIST.failure();
         if (old == null && replace) throw ENODATA.failure();
         if (Acls.isAcl(name)) {
-            value = Acls.set(inode, name, value);
+            Acls.store(tx, inode, name, Acls.set(inode, name, value));
             // A default ACL changes nothing of the directory itself.
             if (killSgid && Acls.isAccess(name)) inode.mode &= ~Inode.S_ISGID;
+        } else {
+            put(tx, inode, old, name, value);
         }
-        if (value != null) put(tx, inode, old, name, value);
-        else if (old != null) remove(tx, inode, old);
         changed(tx, inode, name, now);
     }
 
@@ -298,10 +298,11 @@ public final class Xattrs {
         tx.lockInode(ino, LockMode.WRITE);
         var inode = loadToChange(tx, ino, name);
         var place = find(tx, inode, name);
-        // To have no ACL is what was wanted: other file systems say so too.
-        if (place == null && Acls.isAcl(name)) return;
+        // To have no ACL is what was wanted: other file systems say so too. An alias may just have gone with its ACL.
+        if (place == null && (Acls.isAcl(name) || Acls.isXfsAlias(name))) return;
         if (place == null) throw ENODATA.failure();
-        remove(tx, inode, place);
+        if (Acls.isAcl(name)) Acls.store(tx, inode, name, null);
+        else remove(tx, inode, place);
         changed(tx, inode, name, now);
     }
 

@@ -61,6 +61,24 @@ class AclTest {
     }
 
     @Test
+    void the_alias_that_came_from_xfs_lasts_only_as_long_as_its_acl() {
+        byte[] alias = CallsTest.n("trusted.SGI_ACL_FILE"), value = {1};
+        long file = make(1, "f", 0600, 0);
+        set(file, alias, value);
+        set(file, Acls.ACCESS, named(6, 4, 4, 4, 0));
+        volume.setattr(file, SetAttr.NONE.mode(0640));
+        assertThat(get(file, alias)).as("after a copy").isEqualTo(value);
+        for (Runnable change : new Runnable[] {() -> volume.setattr(file, SetAttr.NONE.mode(0600)),
+                () -> set(file, Acls.ACCESS, named(6, 0, 4, 4, 0)), () -> volume.doing(tx -> Xattrs.remove(tx, file, Acls.ACCESS, volume.now()))}) {
+            set(file, alias, value);
+            change.run();
+            assertThat(get(file, alias)).isNull();
+        }
+        volume.doing(tx -> Xattrs.remove(tx, file, alias, volume.now()));
+        assertEquals(0, volume.inode(file).xattrs);
+    }
+
+    @Test
     void the_mode_is_what_the_access_acl_says_and_the_mask_what_chmod_says() {
         long file = make(1, "f", 04600, 0);
         set(file, Acls.ACCESS, named(6, 7, 4, 5, 1));

@@ -7,6 +7,7 @@ import static java.nio.file.StandardOpenOption.CREATE_NEW;
 import static java.nio.file.StandardOpenOption.WRITE;
 
 import dev.cairn.block.Threads;
+import dev.cairn.filesystem.Acls;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
@@ -457,8 +458,8 @@ public final class Extraction {
         byte[] name = FileNames.bytes(file);
         boolean hasOwner = isRoot && warn(TreeCalls.owner(name, inode.getUid(), inode.getGid()), path, "its owner");
         for (var xattr : inode.getXattrsList()) {
-            // Only a volume knows Cairn's own attributes.
-            if (!xattr.getName().startsWith("cairn.")) {
+            // Only a volume knows Cairn's own attributes. On XFS, an outdated alias would bring a removed ACL back.
+            if (!xattr.getName().startsWith("cairn.") && !Acls.isXfsAlias(Catalogue.bytes(xattr.getName()))) {
                 warn(TreeCalls.setXattr(name, Catalogue.bytes(xattr.getName()), xattr.getValue().toByteArray()), path, xattr.getName());
             }
         }
