@@ -11,7 +11,8 @@ import org.jspecify.annotations.NullMarked;
 /// `[USER@]HOST:/PATH`, as ssh's users write it.
 @NullMarked
 public record SourceAddress(String host, Path dir) {
-    private static final Pattern FORM = Pattern.compile("(?s)(?!-)((?:[^\\s:/\\[]|\\[[^\\s\\]]+])+):(/.*)");
+    /// ssh gets the host without its brackets, and would take a leading hyphen for an option.
+    private static final Pattern FORM = Pattern.compile("(?s)(?![\\[\\]]*-)((?:[^\\s:/\\[]|\\[[^\\s\\]]+])+):(/.*)");
 
     public static SourceAddress parse(String text) {
         var parts = FORM.matcher(text);

@@ -42,7 +42,7 @@ final class SshLink implements SourceLink {
     /// @param bytesPerSecond 0 for no limit
     SshLink(Options options, SourceAddress source, long bytesPerSecond, Environment environment) throws IOException {
         this.bytesPerSecond = bytesPerSecond;
-        var builder = new ProcessBuilder("/bin/sh", "-c", "exec " + options.command + SSH_OPTIONS + " \"$@\"", "sh",
+        var builder = new ProcessBuilder("/bin/sh", "-c", "exec " + options.command + SSH_OPTIONS + " -- \"$@\"", "sh",
                 source.host().replaceAll("[\\[\\]]", ""), "cairn", "mirror", "serve", FileNames.shellWord(FileNames.text(source.dir())));
         builder.environment().putAll(environment.variables());
         process = builder.start();
