@@ -29,10 +29,12 @@ class DeployTest {
             END
             cat >jdk/bin/mvn <<'END'
             #!/bin/sh
+            [ "$2" != -v ] || exec echo "Apache Maven ${MAVEN:-3.8.7}"
             echo '[INFO] Building node 1.0    [9/9]'
             echo "jar$BROKEN" >node/target/cairn-node.jar.new
             [ -z "$BROKEN" ] || { echo '[ERROR] disk full'; exit 1; }
             END
+            touch jdk/bin/javac
             chmod +x jdk/bin/*
             export CAIRN_JAVA=$PWD/jdk PATH=$PWD/jdk/bin:$PATH BROKEN=
             unset CAIRN_JAR
@@ -54,6 +56,20 @@ class DeployTest {
         assertThat(run(SOURCE_TREE + "CAIRN_JAR=node/target/cairn-node.jar ./cairn up mnt")).doesNotContain("aot.wanted");
         assertThat(run(SOURCE_TREE + "./cairn prepare; ./cairn up mnt"))
                 .containsPattern("AOTCache=.*/a tree/node/target/cairn-node.command.aot").doesNotContain("aot.wanted", "building");
+    }
+
+    @Test
+    void a_maven_that_is_too_old_for_the_build_is_passed_over() {
+        assertThat(run(SOURCE_TREE + """
+                cp -r "$REPOSITORY/.mvn" .
+                MAVEN=3.6.3 MAVEN_USER_HOME=$PWD/m2 MVNW_REPOURL=file://$PWD/none ./mvnw validate || echo refused"""))
+                .contains("install Maven 3.8 or later", "refused").doesNotContain("Building");
+    }
+
+    @Test
+    void a_jre_runs_the_jar_but_is_not_given_to_the_build() {
+        assertThat(run(SOURCE_TREE + "./cairn build; rm ../jdk/bin/javac; ./cairn status; ./cairn java-home || echo refused"))
+                .contains("status", "is not a JDK of version 25", "refused");
     }
 
     @Test
