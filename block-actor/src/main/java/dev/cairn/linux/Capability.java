@@ -3,7 +3,10 @@ package dev.cairn.linux;
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
+import java.io.IOException;
 import java.lang.invoke.MethodHandle;
+import java.nio.file.Files;
+import java.nio.file.Path;
 
 /// The capabilities that Cairn asks about, with their numbers from `linux/capability.h`.
 public enum Capability {
@@ -12,12 +15,21 @@ public enum Capability {
     private static final int VERSION_3 = 0x20080522;
     /// Two structs of three words. The first word has the effective capabilities 0 to 31.
     private static final int DATA_WORDS = 6;
+    /// The kernel gives it a fixed number, PROC_USER_INIT_INO.
+    private static final String FIRST_USER_NAMESPACE = "user:[4026531837]";
     private static final MethodHandle CAPGET = Binding.call("capget", JAVA_INT, ADDRESS, ADDRESS);
 
     private final int number;
 
     Capability(int number) {
         this.number = number;
+    }
+
+    /// Whether this process has it in the machine's first user namespace, which alone counts for file systems that the host has mounted.
+    public boolean isEffectiveOnHost() throws IOException {
+        var namespace = Path.of("/proc/self/ns/user");
+        return isEffectiveFor((int) ProcessHandle.current().pid())
+                && (!Files.isSymbolicLink(namespace) || Files.readSymbolicLink(namespace).toString().equals(FIRST_USER_NAMESPACE));
     }
 
     /// Whether the thread has it in the thread's own user namespace. False when there is no such thread.

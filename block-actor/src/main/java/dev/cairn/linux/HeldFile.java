@@ -67,11 +67,11 @@ public final class HeldFile implements AutoCloseable {
     }
 
     public static HeldFile open(Path path) throws IOException {
-        return new HeldFile(descriptor(path));
+        return new HeldFile(descriptor(path, 0));
     }
 
-    private static int descriptor(Path path) {
-        return Libc.open(FileNames.text(path), TreeCalls.O_PATH | Libc.O_NOFOLLOW | Libc.O_CLOEXEC);
+    private static int descriptor(Path path, int flags) {
+        return Libc.open(FileNames.text(path), TreeCalls.O_PATH | Libc.O_NOFOLLOW | Libc.O_CLOEXEC | flags);
     }
 
     /// Holds the same file once more. It must be no symbolic link.
@@ -81,8 +81,13 @@ public final class HeldFile implements AutoCloseable {
 
     /// Null if this directory has no such name.
     public @Nullable HeldFile child(Path name) throws IOException {
-        int child = descriptor(path().resolve(name));
+        int child = descriptor(path().resolve(name), 0);
         return child == -Libc.ENOENT ? null : new HeldFile(child);
+    }
+
+    /// Unlike [#child], this triggers an automount, such as that of an NFS server's child export.
+    public HeldFile childDirectory(Path name) throws IOException {
+        return new HeldFile(descriptor(path().resolve(name), Libc.O_DIRECTORY));
     }
 
     /// Makes an empty file of any type but a symbolic link in this directory. Only its maker may use it.

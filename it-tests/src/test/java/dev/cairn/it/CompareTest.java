@@ -3,6 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
@@ -47,6 +48,33 @@ class CompareTest extends OnTwoMounts {
                 missing odd""").contains("owner: owner", "sparse: contents", "symlink: target", "type: type", "differences: 14,");
         assertThat(compare(1, "--json --ignore-xattr user.rsync.%stat old a/copy").replace(" ", ""))
                 .contains("\"path_base64\":\"b2RkCuk=\"", "\"result\":\"different\"", "\"differences\":13");
+    }
+
+    @Test
+    void it_ignores_the_second_name_that_xfs_gives_an_acl() {
+        shell("mkdir old; echo 1 >old/f; setfacl -m u:7:r old/f; cp -a old a/copy; setfattr -n trusted.SGI_ACL_FILE -v 1 a/copy/f");
+        assertThat(compare(0, "old a/copy")).contains("equal");
+    }
+
+    @Test
+    void it_notes_a_tree_that_is_only_a_view_of_the_other() {
+        shell("mkdir old empty view; echo 1 >old/f; touch -r old empty; mount -t overlay -o lowerdir=empty:old view view");
+        try {
+            assertThat(compare(0, "view old")).contains("1 of 1 files have the same ctime");
+        } finally {
+            shell("umount view");
+        }
+    }
+
+    @Test
+    void it_says_which_xattrs_it_has_no_right_to_see() {
+        shell("mkdir old; echo 1 >old/f; cp -a old copy; setfattr -n trusted.a -v 1 old/f");
+        assertThat(compare(1, "old copy")).contains("f: xattr trusted.a").doesNotContain("CAP_SYS_ADMIN");
+        for (var confined : List.of("setpriv --bounding-set -sys_admin --inh-caps -sys_admin", "unshare --map-root-user")) {
+            var ran = TestVolume.shell("cd %s; %s %s compare old copy".formatted(directory, confined, TestVolume.launcher())).orFail();
+            assertThat(ran.out()).contains("xattrs, except trusted.*");
+            assertThat(ran.err()).contains("CAP_SYS_ADMIN");
+        }
     }
 
     @Test

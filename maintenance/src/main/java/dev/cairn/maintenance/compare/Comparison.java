@@ -1,5 +1,7 @@
 package dev.cairn.maintenance.compare;
 
+import dev.cairn.filesystem.Acls;
+import dev.cairn.linux.FileNames;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.proto.FileMetadata;
 import dev.cairn.proto.ScannedFile;
@@ -99,6 +101,11 @@ public final class Comparison {
             settle("differs", source, List.of("type"));
             return;
         }
+        // An overlay, a union or a network mount has its own device number, but shows the ctimes of the files below it.
+        if (Metadata.type(source.getMetadata()) == HeldFile.REGULAR && source.getCtimeNs() != 0
+                && source.getCtimeNs() == copy.getCtimeNs()) {
+            result.setSameCtimeFiles(result.getSameCtimeFiles() + 1);
+        }
         var details = differences(source.getMetadata(), copy.getMetadata());
         boolean linkedAlike = source.getFirstName().equals(copy.getFirstName());
         addIf(details, !linkedAlike, "hard links");
@@ -117,7 +124,7 @@ public final class Comparison {
         addIf(details, !a.getTarget().equals(b.getTarget()), "target");
         addIf(details, a.getRdev() != b.getRdev(), "device");
         for (var name : Metadata.differing(Metadata.xattrs(a), Metadata.xattrs(b))) {
-            addIf(details, !ignoredXattrs.contains(name), "xattr " + Printable.of(name));
+            addIf(details, !ignoredXattrs.contains(name) && !Acls.isXfsAlias(FileNames.bytes(name)), "xattr " + Printable.of(name));
         }
         return details;
     }

@@ -13,6 +13,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -74,7 +75,7 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
                     metadata.setMode(dir.stat(status.ino()).getMode());
                 }
             }
-            scanned.setMetadata(metadata).setFileSystem(origin.id).setIno(status.ino());
+            scanned.setMetadata(metadata).setFileSystem(origin.id).setIno(status.ino()).setCtimeNs(status.ctime().to(TimeUnit.NANOSECONDS));
             var first = file.isDirectory() || status.links() < 2 ? null
                     : firstNames.putIfAbsent(origin.id + " " + status.ino(), walk.path());
             if (first != null) {

@@ -32,7 +32,12 @@ public final class TreeWalk implements AutoCloseable {
     /// The present file, which stays open until the next call of [#advance].
     public HeldFile file() throws IOException {
         if (file == null) {
-            file = parent().child(FileNames.path(TreePaths.name(path)));
+            var name = FileNames.path(TreePaths.name(path));
+            file = parent().child(name);
+            if (file != null && file.isDirectory()) {
+                closeFile();
+                file = parent().childDirectory(name);
+            }
         }
         if (file == null) {
             throw new IOException("it is listed, but does not exist");

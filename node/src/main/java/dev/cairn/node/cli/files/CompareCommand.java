@@ -1,7 +1,7 @@
 package dev.cairn.node.cli.files;
 
+import dev.cairn.linux.Capability;
 import dev.cairn.linux.HeldFile;
-import dev.cairn.linux.Libc;
 import dev.cairn.maintenance.compare.Comparison;
 import dev.cairn.maintenance.compare.TreeScan;
 import dev.cairn.node.cli.CommandFailure;
@@ -37,13 +37,14 @@ final class CompareCommand extends ComparingCommand {
         if (jobs < 1 || jobs > JOBS_MAX) {
             throw usage("--jobs wants a number from 1 to " + JOBS_MAX);
         }
-        if (Libc.effectiveUid() != 0) {
-            progress().warn("only root sees the xattrs named trusted.*, so those are not compared");
+        boolean isTrustedHidden = !Capability.SYS_ADMIN.isEffectiveOnHost();
+        if (isTrustedHidden) {
+            progress().warn("only the host's root with CAP_SYS_ADMIN sees the xattrs named trusted.*, so those are not compared");
         }
         try (var sourceTop = open(source); var copyTop = open(copy);
              var left = new TreeScan(sourceTop, recalls, jobs); var right = new TreeScan(copyTop, recalls, jobs)) {
             return progress().during(() -> "comparing: %d names, %s".formatted(comparison.names(), Bytes.human(left.readBytes())),
-                    () -> comparison.run(left, right));
+                    () -> comparison.run(left, right)).toBuilder().setTrustedXattrsHidden(isTrustedHidden).build();
         }
     }
 

@@ -49,6 +49,12 @@ abstract class ComparingCommand extends VolumeCommand.Printing {
         show("copy", result.getCopy());
         if (result.getSameFileSystem()) {
             print("note       both trees are on one file system, so erasing that would erase both");
+        } else if (result.getSameCtimeFiles() > 0) {
+            print("note       %d of %d files have the same ctime in both trees, so one tree may be only a view or a snapshot of the other",
+                    result.getSameCtimeFiles(), result.getSource().getFiles());
+        }
+        if (result.getTrustedXattrsHidden()) {
+            ignoredXattrs.add("trusted.*");
         }
         if (result.getUnverified() + result.getDifferences() > 0) {
             print("%-10s differences: %d, unverified: %d", result.getResult(), result.getDifferences(), result.getUnverified());
