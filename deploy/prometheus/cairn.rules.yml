@@ -49,7 +49,7 @@ groups:
 
       # Every warning that has no alert of its own below, so also those of later versions.
       - alert: CairnWarning
-        expr: cairn:condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|write-back-failed|tier-trouble|tier-behind|mirror-behind|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
+        expr: cairn:condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|node-crashed|write-back-failed|tier-trouble|tier-behind|mirror-behind|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -205,6 +205,13 @@ groups:
         annotations:
           summary: "The mount on {{ $labels.instance }} has lost uncommitted changes or file locks, and works again"
           action: "What was fsynced is safe. The node's log lists the inodes; check that the programs that got EIO repeat their work."
+
+      - alert: CairnNodeCrashed
+        expr: cairn:condition{name="node-crashed"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "The Cairn node {{ $labels.instance }} has crashed, and runs again"
+          action: "`cairn status` names the time, the cause and what may be lost. `cairn acknowledge DIR` on its machine ends the warning."
 
       - alert: CairnWriteBackFailed
         expr: cairn:condition{name="write-back-failed"} == 1

@@ -78,11 +78,18 @@ class FollowedAdviceTest {
         typed(Advice.commandsIn(status()).getFirst()).orFail();
         assertThat(precious).hasContent("the only copy");
 
+        assertThat(status()).contains("node-crashed");
+        typed(Advice.commandsIn(status()).getLast()).orFail();
+
         // As after a reboot: no node and no dead mount. At first the disk with the state is missing, too.
         cairn("umount", dir).orFail();
         var away = Files.move(state, scratch.dir.resolve("away"));
         Scratch.refused(cairn("up", dir), state.toString(), "is not there");
+        var refused = cairn("up", "--state", state, dir);
+        Scratch.refused(refused, state.toString(), "is not there");
+        assertThat(typed(Advice.commandsIn(refused.err()).getFirst() + " --dry-run").orFail().out()).contains("new, empty volume");
         Files.move(away, state);
+        Scratch.refused(cairn("up", "--new", "--state", state, dir), "there is a volume");
         var up = cairn("up", Files.createSymbolicLink(scratch.dir.resolve("link"), dir)).orFail();
         assertThat(up.out()).contains("cairn down --state " + Advice.quote(state));
         assertThat(precious).hasContent("the only copy");
@@ -154,6 +161,8 @@ class FollowedAdviceTest {
         assertThat(Advice.commandsIn(status())).containsExactly(line);
         Scratch.refused(cairn("up", dir), line);
         typed(line + " > /dev/null 2>&1 &").orFail();
+        Scratch.await(LIMIT, "the node", () -> status().contains("node-crashed"));
+        typed(Advice.commandsIn(status()).getLast()).orFail();
         Scratch.await(LIMIT, "the node", () -> status().contains("health     ok"));
     }
 }

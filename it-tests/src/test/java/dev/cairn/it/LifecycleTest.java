@@ -101,6 +101,8 @@ class LifecycleTest {
                 .isEqualTo("failed");
         assertThat(TestVolume.shell("ls '" + volume.mount + "'").err()).contains("not connected");
         volume.up();
+        assertThat(status().out()).contains("node-crashed");
+        TestVolume.cairn("acknowledge", volume.mount.toString()).orFail();
         assertThat(Files.readString(volume.mount.resolve("kept"))).isEqualTo("kept");
         Scratch.await(Duration.ofSeconds(20), "the blocks of a file without a name", () -> volume.df("data", "used") == used);
         Scratch.eventually(() -> assertThat(volume.df("data", "free")).isEqualTo(free));

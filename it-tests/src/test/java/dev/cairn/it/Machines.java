@@ -101,6 +101,7 @@ final class Machines implements AutoCloseable {
             int machine = each;
             Scratch.await(LIMIT, "health of machine " + machine, () -> {
                 var status = cairn(machine, "status", "--state", state(machine));
+                if (status.out().contains("crash-loop")) cairn(machine, "acknowledge", "--state", state(machine));
                 return status.code() == 0 && !status.out().contains("given up");
             });
         }

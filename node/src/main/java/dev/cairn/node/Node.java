@@ -12,6 +12,7 @@ import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.crash.CrashWatch;
 import dev.cairn.node.heartbeat.ClusterWatch;
 import dev.cairn.node.heartbeat.VolumeHealth;
 import dev.cairn.node.host.HostMonitor;
@@ -68,6 +69,7 @@ final class Node implements ManagedNode, AutoCloseable {
     private final ConditionLog conditionLog = new ConditionLog();
     private final Worker logger = new Worker("condition-log", Duration.ofSeconds(1), this::recordConditions);
     private final RecentLosses losses;
+    private final CrashWatch crashes;
     /// A restart has it alone. Unmounts share it, so that a lazy one can overtake one that waits.
     private final ReentrantReadWriteLock unmounting = new ReentrantReadWriteLock();
     final PrometheusMeterRegistry meters = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
@@ -85,7 +87,8 @@ final class Node implements ManagedNode, AutoCloseable {
     private volatile boolean hasStarted;    // `started` also completes after a failure
     private boolean stopped;    // guarded by this: a second order to stop finds nothing to do
 
-    private Node(NodeConfig config, StateDirectory state, MountPoints mountPoints, Handover handover) {
+    private Node(NodeConfig config, StateDirectory state, MountPoints mountPoints, Handover handover, CrashWatch crashes) {
+        this.crashes = crashes;
         this.handover = handover;
         this.mountPoints = mountPoints;
         this.config = config;
@@ -99,15 +102,15 @@ final class Node implements ManagedNode, AutoCloseable {
     /// Returns when the configured mount serves.
     ///
     /// @param stoppable gets the node as soon as it can be stopped, which may be long before the other slots let it mount
-    static Node start(NodeConfig config, StateDirectory state, MountPoints mountPoints, Handover handover, Consumer<Node> stoppable)
-            throws IOException {
-        var node = new Node(config, state, mountPoints, handover);
+    static Node start(NodeConfig config, StateDirectory state, MountPoints mountPoints, Handover handover, CrashWatch crashes,
+            Consumer<Node> stoppable) throws IOException {
+        var node = new Node(config, state, mountPoints, handover, crashes);
         try {
             node.http = node.startHttp();
             node.host.start();
             node.logger.start();
             node.notifier.ifPresent(notifier -> notifier.start(() -> node.cluster == null ? node.status().report() : node.cluster.glance().build(),
-                    () -> node.cluster == null ? List.of() : node.volume.summaries.all()));
+                    () -> node.cluster == null ? List.of() : node.volume.summaries.all(), !crashes.conditions().isEmpty()));
             state.announce(ProcessHandle.current().pid(), node.http.address());
             var volume = LocalVolume.open(config, state, node.meters, node::ended);
             node.volume = volume;
@@ -176,6 +179,8 @@ final class Node implements ManagedNode, AutoCloseable {
             lost = false;
         }
         try {
+            if (!(config.volume() instanceof NodeConfig.Rescue)) crashes.mounting(() -> Optional.ofNullable(volume)
+                    .flatMap(LocalVolume::mounted).map(mounted -> mounted.status().durability()));
             volume().mount(config.mountAt(dir), handover.inherited());
             handover.served();
         } catch (IOException | RuntimeException e) {
@@ -204,6 +209,11 @@ final class Node implements ManagedNode, AutoCloseable {
     /// As [#unmount]; the process ends afterwards.
     @Override
     public Optional<String> stop(boolean lazy) throws IOException {
+        return stop(lazy, _ -> {});
+    }
+
+    /// @param onLoss hears of changes that could not be committed, before the process ends
+    Optional<String> stop(boolean lazy, Consumer<String> onLoss) throws IOException {
         if (lazy) handover.cancel();
         else if (unmounting.isWriteLocked() || handover.isOrdered() || handover.inherited().isPresent()) throw new IllegalStateException(RESTARTING);
         if (!started.isDone() && volume != null) {
@@ -213,6 +223,7 @@ final class Node implements ManagedNode, AutoCloseable {
         if (lazy && cluster != null) cluster.departure.begin();
         var dir = wanted;
         var uncommitted = dir == null ? Optional.<String>empty() : takeAway(dir, lazy);
+        uncommitted.ifPresent(onLoss);
         endWith(uncommitted.isEmpty() ? 0 : 1);
         return uncommitted;
     }
@@ -282,11 +293,16 @@ final class Node implements ManagedNode, AutoCloseable {
         if (config.stopWhenUnmounted()) {
             gone(dir);
             endWith(0);
-        } else if (dir.equals(wanted)) lost = true;
+        } else if (dir.equals(wanted)) {
+            lost = true;
+            crashes.unmounted();
+        }
     }
 
     private synchronized void gone(Path dir) {
-        if (dir.equals(wanted)) wanted = null;
+        if (!dir.equals(wanted)) return;
+        wanted = null;
+        crashes.unmounted();
     }
 
     private void endWith(int code) {
@@ -310,7 +326,11 @@ final class Node implements ManagedNode, AutoCloseable {
                 .setUptimeSeconds((int) Duration.ofNanos(System.nanoTime() - startedNanos).toSeconds());
         var open = volume;
         if (open == null || open.lostSlot().isEmpty()) (open == null ? config : open.config).slot().ifPresent(report::setSlot);
-        if (open == null) return NodeStatus.of(report.setServer("not started yet"), List.of(starting("it is opening its devices and journal")));
+        if (open == null) {
+            var early = new ArrayList<>(List.of(starting("it is opening its devices and journal")));
+            early.addAll(crashes.conditions());
+            return new NodeStatus(advice().complete(NodeStatus.of(report.setServer("not started yet"), early).report().toBuilder()).build());
+        }
         var health = new VolumeHealth(open, meters);
         health.addFacts(report);
         var conditions = new ArrayList<>(health.conditions());
@@ -333,6 +353,7 @@ final class Node implements ManagedNode, AutoCloseable {
         if (!started.isDone()) conditions.add(new Condition(Condition.Name.STARTING, "it is about to mount"));
         else if (dir == null && !config.mounts().isEmpty())
             conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted" + (cluster == null ? "" : cluster.departure.waitText())));
+        conditions.addAll(crashes.conditions());
         return new NodeStatus(advice().complete(NodeStatus.of(report, conditions).report().toBuilder()).build());
     }
 
@@ -357,6 +378,12 @@ final class Node implements ManagedNode, AutoCloseable {
     @Override
     public void sendTestNotification() throws IOException {
         notifier.orElseThrow(() -> new IOException("this node notifies nobody; 'cairn restart -o notify=root DIR' makes it mail root")).sendTest();
+    }
+
+    @Override
+    public void acknowledgeCrashes() throws IOException {
+        crashes.acknowledge();
+        if (cluster != null) cluster.announce();
     }
 
     @Override

@@ -8,6 +8,7 @@ import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.crash.CrashWatch;
 import dev.cairn.node.host.NodeLog;
 import dev.cairn.node.notify.Notifier;
 import dev.cairn.node.restart.Handover;
@@ -50,21 +51,21 @@ public final class NodeRunner {
     ///
     /// @param file that the configuration is from; a restart reads it again
     public static int run(NodeConfig config, Path file, Map<String, String> environment) {
-        return run(config, environment, new Handover(new StateDirectory(config.state()), file), NodeRunner::onSignals, _ -> {});
+        return run(config, environment, new Handover(new StateDirectory(config.state()), file), true, _ -> {});
     }
 
-    /// For a node inside another program, which keeps its own signals.
+    /// For a node inside another program, which keeps its own signals and its output.
     ///
     /// @param opened gets the node when its volume is open
     static int run(NodeConfig config, Map<String, String> environment, Consumer<Node> opened) {
-        return run(config, environment, new Handover(new StateDirectory(config.state())), _ -> {}, opened);
+        return run(config, environment, new Handover(new StateDirectory(config.state())), false, opened);
     }
 
     /// As [#run], after a restart.
     static int resume(StateDirectory state, Map<String, String> environment) throws IOException {
         var handover = new Handover(state);
         var config = handover.take();
-        return run(config, environment, handover, NodeRunner::onSignals,
+        return run(config, environment, handover, true,
                 _ -> Threads.start("cairn-boot-files", () -> prepareNextStart(config, state, environment)));
     }
 
@@ -79,7 +80,7 @@ public final class NodeRunner {
         }
     }
 
-    private static int run(NodeConfig config, Map<String, String> environment, Handover handover, Consumer<CompletableFuture<Node>> signals,
+    private static int run(NodeConfig config, Map<String, String> environment, Handover handover, boolean ownsProcess,
             Consumer<Node> opened) {
         LogSetup.level(config.logLevel());
         var service = new ServiceManager(environment);
@@ -88,8 +89,10 @@ public final class NodeRunner {
         long pid = ProcessHandle.current().pid();
         var nodes = config.volume() instanceof NodeConfig.Owned ? RunningNodes.of(environment).members() : RunningNodes.of(environment);
         boolean hasStarted = false;
-        try (var _ = lock(state, handover); handover) {
-            rotateLog(state);
+        try (var _ = lock(state, handover); handover; var crashes = new CrashWatch(state)) {
+            crashes.examineLastRun(handover.isSuccessor());
+            prepareLog(state, ownsProcess);
+            crashes.begin();
             state.withdraw();    // of a node that was killed
             state.clearFailure();
             try {
@@ -101,15 +104,15 @@ public final class NodeRunner {
                 throw e;
             }
             var started = new CompletableFuture<Node>();
-            signals.accept(started);
-            try (var node = Node.start(config, state, MountPoints.of(environment), handover, opened.andThen(started::complete))) {
+            if (ownsProcess) onSignals(started, crashes);
+            try (var node = Node.start(config, state, MountPoints.of(environment), handover, crashes, opened.andThen(started::complete))) {
                 hasStarted = true;
                 service.ready(config.state());
                 logStart();
                 service.watchUntil(node.end(), node::status);
                 int code = node.end().join();
                 LOG.info("stopping");
-                if (handover.isOrdered()) restart(node, handover);
+                if (handover.isOrdered()) restart(node, handover, crashes);
                 return code;
             } catch (IOException | RuntimeException | Error e) {
                 state.reportFailure(Advice.NONE.of(config).complete(describe(e)));
@@ -125,21 +128,23 @@ public final class NodeRunner {
         }
     }
 
-    private static void restart(Node node, Handover handover) throws IOException {
+    private static void restart(Node node, Handover handover, CrashWatch crashes) throws IOException {
         try {
             node.close();
         } catch (IOException | RuntimeException | LinkageError e) {
             LOG.warn("the node has not stopped in good order; its successor starts all the same", e);
         }
+        crashes.close();
         handover.executeSuccessor();
     }
 
     /// systemd may start a node that fails every few seconds.
-    private static void rotateLog(StateDirectory state) {
+    private static void prepareLog(StateDirectory state, boolean ownsProcess) {
         try {
+            if (ownsProcess) new NodeLog(state).captureJvmOutput();
             new NodeLog(state).rotate();
         } catch (IOException e) {
-            LOG.warn("cannot rotate {}: {}", state.log(), describe(e));
+            LOG.warn("cannot open or rotate {}: {}", state.log(), describe(e));
         }
     }
 
@@ -174,7 +179,7 @@ public final class NodeRunner {
     // TERM is what service managers send and INT what a terminal does; the end of a login brings TERM and HUP.
     // All end the node in good order. The first one starts
     // that, the second finds it under way. Heard from before the first mount on, for whoever sees one may use it.
-    static void onSignals(CompletableFuture<Node> started) {
+    static void onSignals(CompletableFuture<Node> started, CrashWatch crashes) {
         var stopping = new AtomicBoolean();
         for (var name : new String[] {"TERM", "INT", "HUP"}) {
             Signal.handle(new Signal(name), signal -> {
@@ -186,14 +191,16 @@ public final class NodeRunner {
                         node = started.get(STARTED_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
                     } catch (InterruptedException | ExecutionException | TimeoutException e) {
                         LOG.warn("still starting: there is nothing to commit, exiting at once");
+                        crashes.close();
                         Runtime.getRuntime().halt(128 + signal.getNumber());
                         return;
                     }
                     try {
                         if (node.volume().mounted().isPresent()) Shutdown.awaitPrograms();
-                        node.stop(true);    // nobody is there to be told that the mount is in use
+                        node.stop(true, crashes::stopFailed);    // nobody is there to be told that the mount is in use
                     } catch (IOException | RuntimeException e) {
                         LOG.error("could not unmount and commit cleanly: {}", e.getMessage());
+                        crashes.stopFailed(describe(e));
                         node.end().complete(1);
                     }
                 });

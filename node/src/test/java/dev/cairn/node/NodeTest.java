@@ -10,6 +10,7 @@ import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
+import dev.cairn.node.crash.CrashWatch;
 import dev.cairn.node.restart.Handover;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.NodeReport;
@@ -67,7 +68,8 @@ class NodeTest {
     private void start(boolean stopWhenUnmounted) throws Exception {
         node = Node.start(new NodeConfig(state.dir(), OptionalInt.of(0), new NodeConfig.Devices(state.metaImage(), state.dataImage()),
                 List.of(new NodeConfig.Mount(mount, false, false)), NodeConfig.Http.DEFAULT, stopWhenUnmounted, 0, NodeConfig.LogLevel.WARN,
-                Optional.empty(), Optional.empty()), state, new MountPoints(state.dir().resolve("mounts")), new Handover(state), _ -> {});
+                Optional.empty(), Optional.empty()), state, new MountPoints(state.dir().resolve("mounts")), new Handover(state),
+                new CrashWatch(state), _ -> {});
         assertReady();
     }
 

@@ -11,6 +11,7 @@ import com.google.protobuf.MessageOrBuilder;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.proto.CheckReportOrBuilder;
+import dev.cairn.proto.ConditionReport;
 import dev.cairn.proto.HistoryReport;
 import dev.cairn.proto.InodePathsOrBuilder;
 import dev.cairn.proto.MadeVolumeOrBuilder;
@@ -104,7 +105,9 @@ final class ScriptJson {
     }
 
     private static void node(NodeReportOrBuilder node, JsonObject json) {
-        boolean ready = node.getWhyNotReady().isEmpty() && !node.getHealth().equals("failed");
+        boolean onlyCrashes = node.getConditionsList().stream().filter(found -> found.getSeverity().equals("critical"))
+                .map(ConditionReport::getName).toList().equals(List.of("crash-loop"));
+        boolean ready = node.getWhyNotReady().isEmpty() && (!node.getHealth().equals("failed") || onlyCrashes);
         json.addProperty("ready", ready);
         json.addProperty("why_not", ready ? null : node.getWhyNotReady());
         if (!node.hasSlot()) json.add("slot", JsonNull.INSTANCE);

@@ -55,7 +55,8 @@ import org.slf4j.LoggerFactory;
 ///     /copies?do=list[&usage=true], /copies?do=set[&data=N|K+M][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
 ///     /copies?do=set[&metadata_on=auto|any|NR,...][&reserve=DISKS], /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
 ///     /copies?do=cancel&device=NR,..., /copies?do=try-set&..., /copies?do=try-replace&device=NR,...&node=NODE&bytes=BYTES[&force=true],
-///     /copies?do=try-add&path=PATH, /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE], /clear-smart, /notify-test
+///     /copies?do=try-add&path=PATH, /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE], /clear-smart, /notify-test,
+///     /acknowledge
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
 ///
@@ -233,6 +234,10 @@ public final class AdminHttp implements AutoCloseable {
             };
             case "/clear-smart" -> _ -> {
                 node.clearSmart();
+                return done(Optional.empty());
+            };
+            case "/acknowledge" -> _ -> {
+                node.acknowledgeCrashes();
                 return done(Optional.empty());
             };
             case "/notify-test" -> _ -> {

@@ -23,6 +23,8 @@ public interface ManagedNode {
 
     Optional<String> restart(boolean force, Optional<String> heap) throws IOException;
 
+    void acknowledgeCrashes() throws IOException;
+
     void clearSmart() throws IOException;
 
     void sendTestNotification() throws IOException;

@@ -15,7 +15,7 @@ public final class ReadOnlyOrders {
     static boolean includes(String path, Map<String, String> query) {
         return switch (path) {
             // These concern only this node. Without a writable mount, its scrub only reports.
-            case "/mount", "/unmount", "/stop", "/restart", "/sync", "/scrub", "/notify-test", "/clear-smart" -> true;
+            case "/mount", "/unmount", "/stop", "/restart", "/sync", "/scrub", "/notify-test", "/clear-smart", "/acknowledge" -> true;
             // The cluster may need these to go on, and they change neither files nor their protection.
             case "/fence", "/slots", "/secret", "/invite" -> true;
             case "/check" -> !Boolean.parseBoolean(query.get("recount"));

@@ -61,6 +61,7 @@ final class CommandIndex {
                     entry("undelete", "Brings deleted files back from a tier", "--list /archive", "-r /archive/photos"),
                     entry("check", "Checks the metadata, or repairs a stopped volume", "/archive", "--repair"),
                     entry("recover", "Brings a stopped volume back from its disks", "/dev/sdb /dev/sdc"),
+                    entry("acknowledge", "Ends the warning that a node has crashed", "/archive"),
                     entry("recount", "Corrects the totals of usage and quotas", "/archive")),
             section("Clients, services and shared devices (SAN)",
                     entry("mount", "Mounts over the network, or from two devices", "-o secret=/root/archive.secret a,b,c:/ /archive"),

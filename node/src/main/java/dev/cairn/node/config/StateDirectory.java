@@ -80,6 +80,10 @@ public record StateDirectory(Path dir) {
         return dir.resolve("node.lock");
     }
 
+    public Path runningFile() {
+        return dir.resolve("running.json");
+    }
+
     public Path restartLock() {
         return dir.resolve("restart.lock");
     }
@@ -184,7 +188,7 @@ public record StateDirectory(Path dir) {
     }
 
     public void withdraw() throws IOException {
-        Files.deleteIfExists(dir.resolve("running.json"));
+        Files.deleteIfExists(runningFile());
     }
 
     /// A secret of this directory's owner, made at first use.

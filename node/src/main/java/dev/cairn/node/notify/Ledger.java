@@ -2,6 +2,7 @@ package dev.cairn.node.notify;
 
 import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.config.Advice;
+import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.NodeSummary;
@@ -34,6 +35,7 @@ final class Ledger {
     private static final String NODE = "node ";
     /// The figures in a condition's text change all the time, but a further disk, slot or tier is news.
     private static final Pattern SUBJECT = Pattern.compile("\\b((device|slot) \\d+|(serial|tier) [\\w.-]+)");
+    private static final Pattern CRASH = Pattern.compile("^the node (crashed [a-z ]+[\\dT:-]+Z)");
     private static final Comparator<ToldCondition> AGE =
             Comparator.comparingLong(ToldCondition::getSerial).thenComparingLong(ToldCondition::getToldSec);
 
@@ -85,7 +87,9 @@ final class Ledger {
             var found = cluster.getConditionsList().stream().filter(condition -> condition.getName().equals(name)).toList();
             var last = told.getOrDefault(name, ToldCondition.getDefaultInstance());
             var next = ToldCondition.newBuilder().setSerial(last.getSerial() + 1).setToldSec(nowSeconds);
-            var subjects = found.stream().flatMap(Ledger::subjects).distinct().filter(one -> hasHeld.test(List.of(name, one))).toList();
+            // A crash cannot pass by itself, and a node that keeps crashing would never last for the hold.
+            var subjects = found.stream().flatMap(condition -> Stream.concat(subjects(condition), newCrash(condition, cluster))).distinct()
+                    .filter(one -> isCrash(name) || hasHeld.test(List.of(name, one))).toList();
             if (!last.getSubjectsList().containsAll(subjects)) {
                 next.addAllSubjects(Stream.concat(last.getSubjectsList().stream(), subjects.stream()).distinct().toList());
                 changes.add(new Change(Kind.PROBLEM, name, found, next.build()));
@@ -96,6 +100,17 @@ final class Ledger {
             }
         }
         return changes;
+    }
+
+    static boolean isCrash(String name) {
+        return name.equals(Name.NODE_CRASHED.text()) || name.equals(Name.CRASH_LOOP.text());
+    }
+
+    /// Each crash is news until its node is known to keep crashing.
+    private static Stream<String> newCrash(ClusterCondition condition, ClusterReport cluster) {
+        boolean loops = cluster.getConditionsList().stream()
+                .anyMatch(other -> other.getName().equals(Name.CRASH_LOOP.text()) && other.getNodesList().equals(condition.getNodesList()));
+        return loops ? Stream.empty() : CRASH.matcher(condition.getWhat()).results().map(found -> found.group(1));
     }
 
     static List<String> namedIn(String what) {

@@ -90,9 +90,10 @@ public final class Notifier implements AutoCloseable {
         });
     }
 
-    public void start(Supplier<NodeReport> report, Supplier<List<NodeSummary>> nodes) {
+    /// @param hasCrashed makes it look at once, because this run may end as soon as the last one
+    public void start(Supplier<NodeReport> report, Supplier<List<NodeSummary>> nodes, boolean hasCrashed) {
         worker = new Worker("notify", INTERVAL, () -> look(report.get(), nodes.get(), Ledger.HOLD, System.nanoTime()));
-        worker.startAfter(INTERVAL);
+        worker.startAfter(hasCrashed ? Duration.ZERO : INTERVAL);
     }
 
     synchronized void look(NodeReport report, List<NodeSummary> nodes, Duration hold, long nowNanos) {
@@ -107,10 +108,13 @@ public final class Notifier implements AutoCloseable {
         publish();
     }
 
-    /// For a node that has not opened its volume, and so does not know its name.
-    private static ClusterReport alone(NodeReport report) {
+    /// For a node that has not opened its volume, and so does not know its name. A crash lasts beyond that, and would be news again
+    /// under another name, so it gets the name of the last run.
+    private ClusterReport alone(NodeReport report) {
         var cluster = ClusterReport.newBuilder().setHealth(report.getHealth());
-        report.getConditionsList().forEach(found -> cluster.addConditions(ClusterConditions.row(found).addNodes(ProcFiles.hostName())));
+        var lastName = ProcFiles.value(home.dir().resolve("node_id"));
+        report.getConditionsList().forEach(found -> cluster.addConditions(ClusterConditions.row(found)
+                .addNodes(Ledger.isCrash(found.getName()) && !lastName.isEmpty() ? lastName : ProcFiles.hostName())));
         return cluster.build();
     }
 

@@ -65,6 +65,11 @@ public record Condition(Name name, String what, String action) {
         /// Uncommitted changes were lost within the last hour.
         CHANGES_LOST(Severity.WARNING,
                 "the mount works again, and what was fsynced is safe: write the other changes again; the log lists the inodes"),
+        /// The node has started after a crash within the last day.
+        NODE_CRASHED(Severity.WARNING, "write again what was changed after the last commit; 'cairn acknowledge --state STATE' ends this warning"),
+        /// The node has crashed three times within a day. It may serve, and be ready, all the same.
+        CRASH_LOOP(Severity.CRITICAL, "remove the cause; the node's log names it for each crash. "
+                + "Then run 'cairn acknowledge --state STATE' on its machine, or this ends a day after the last crash"),
         /// A slot is down, and the others serve.
         SLOT_DOWN(Severity.WARNING, "start the named node: losing another slot may stop the volume"),
         /// Two running machines have not reached each other for 6 s.

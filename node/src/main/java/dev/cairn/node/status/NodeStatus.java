@@ -19,11 +19,16 @@ public record NodeStatus(NodeReport report) {
 
     private static String whyNotReady(NodeReport.Builder report, List<Condition> conditions) {
         for (var condition : conditions)
-            if (condition.name().severity == Condition.Severity.CRITICAL || condition.name() == Name.STARTING) return condition.name().text() + ": " + condition.what();
+            if (preventsUse(condition.name())) return condition.name().text() + ": " + condition.what();
         if (!report.hasTerm()) return "the server has not answered yet";
         for (var mount : report.getMountsList())
             if (!mount.getServing()) return mount.getDir() + " is not serving yet";
         return "";
+    }
+
+    /// Earlier crashes do not keep anybody from using a node that serves now.
+    private static boolean preventsUse(Name name) {
+        return name == Name.STARTING || (name.severity == Condition.Severity.CRITICAL && name != Name.CRASH_LOOP);
     }
 
     public boolean healthy() {

@@ -46,6 +46,18 @@ class LedgerTest {
     }
 
     @Test
+    void each_crash_is_told_at_once_until_the_node_keeps_crashing() {
+        for (int nr = 1; nr < 9; nr++) {
+            var cluster = with("node-crashed", "the node crashed at about 2027-01-01T12:00:0%dZ: it was killed".formatted(nr));
+            if (nr >= 3) {
+                cluster.addConditions(ClusterCondition.newBuilder().setName("crash-loop").addNodes("a"));
+            }
+            assertThat(during(10, cluster))
+                    .isEqualTo(nr < 3 ? List.of("PROBLEM node-crashed") : nr == 3 ? List.of("PROBLEM crash-loop") : List.of());
+        }
+    }
+
+    @Test
     void a_rolling_restart_is_no_news_but_a_second_disk_is() {
         for (int slot = 0; slot < 3; slot++) {
             assertThat(during(40, with("slot-down", "missing: slot " + slot))).isEmpty();

@@ -16,6 +16,7 @@ import dev.cairn.transaction.state.Transactions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -56,6 +57,7 @@ final class Commits {
     private boolean drained;
     private boolean journalling;
     private long frozenAtNanos;
+    private OptionalLong lastCommitNanos = OptionalLong.empty();
     private String failure;
     private boolean over;
     private long intervalBeganNanos;
@@ -252,6 +254,7 @@ final class Commits {
     /// The server has journalled the frozen transaction. [#settled] follows when the allocator has answered.
     void passed(LogCommitted answer) {
         var run = written.run();
+        if (transactions.frozen.dirty()) lastCommitNanos = OptionalLong.of(frozenAtNanos);
         transactions.granted(answer.getInodes());
         for (var kept : answer.getDataKeptList()) transactions.frozen.dataFreed.remove(kept.getStart(), kept.getCount());
         transactions.counted(answer.getInodeCount());
@@ -297,6 +300,12 @@ final class Commits {
         if (transactions.frozen == null || over) return Optional.empty();
         var what = written == null ? "the devices" : journalling ? "the server" : "reads and writes of file data that had begun before";
         return Optional.of(new MountStatus.Wait("commit", what, 1, Duration.ofNanos(nowNanos - frozenAtNanos)));
+    }
+
+    MountStatus.Durability durability(long nowNanos) {
+        boolean clean = !over && transactions.open != null && !transactions.open.dirty()
+                && (transactions.frozen == null || !transactions.frozen.dirty());
+        return new MountStatus.Durability(lastCommitNanos, clean ? OptionalLong.of(nowNanos) : lastCommitNanos);
     }
 
     /// Why the last try failed, or null when it did not.

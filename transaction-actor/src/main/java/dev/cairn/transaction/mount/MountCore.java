@@ -390,6 +390,7 @@ public final class MountCore {
         mapFollower.waiting(nowNanos).ifPresent(waiting::add);
         return new MountStatus(settings.rid(), session.term(), registration.serving() && failure == null, registration.leaseEndNanos(), failure,
                 commits.failure(), open == null ? 0 : open.seq, open == null ? 0 : transactions.dirtyHeapBytes(), List.copyOf(waiting),
-                operations.slowDown.percent(), transactions.locks.heldCount(), open == null ? SpaceReport.getDefaultInstance() : transactions.space());
+                operations.slowDown.percent(), transactions.locks.heldCount(), open == null ? SpaceReport.getDefaultInstance() : transactions.space(),
+                commits.durability(nowNanos));
     }
 }

@@ -3,6 +3,7 @@ package dev.cairn.transaction.mount;
 import dev.cairn.proto.SpaceReport;
 import java.time.Duration;
 import java.util.List;
+import java.util.OptionalLong;
 
 /// How a mount is doing, for `cairn status`, `/health` and metrics; published a few times a second.
 ///
@@ -17,7 +18,15 @@ import java.util.List;
 /// @param locks           cluster locks that this mount holds
 /// @param space           what `statfs(2)` and `cairn df` on this mount say; empty before it is registered
 public record MountStatus(long rid, long term, boolean serving, long leaseEndNanos, String failure, String commitFailure, long transactionSeq,
-                          long dirtyHeapBytes, List<Wait> waits, int slowDownPercent, int locks, SpaceReport space) {
+                          long dirtyHeapBytes, List<Wait> waits, int slowDownPercent, int locks, SpaceReport space, Durability durability) {
+    /// Both times are those of [System#nanoTime].
+    ///
+    /// @param lastCommitNanos when the last commit with changes began
+    /// @param untilNanos      all changes before this time are durable
+    public record Durability(OptionalLong lastCommitNanos, OptionalLong untilNanos) {
+        static final Durability UNKNOWN = new Durability(OptionalLong.empty(), OptionalLong.empty());
+    }
+
     /// @param who    the operation that has waited longest, or "commit"
     /// @param what   it waits for
     /// @param number of those who wait for the same
@@ -30,6 +39,7 @@ public record MountStatus(long rid, long term, boolean serving, long leaseEndNan
     }
 
     public static MountStatus unknown(long rid) {
-        return new MountStatus(rid, 0, false, System.nanoTime(), null, null, 0, 0, List.of(), 0, 0, SpaceReport.getDefaultInstance());
+        return new MountStatus(rid, 0, false, System.nanoTime(), null, null, 0, 0, List.of(), 0, 0, SpaceReport.getDefaultInstance(),
+                Durability.UNKNOWN);
     }
 }

@@ -21,6 +21,7 @@ import picocli.CommandLine.Parameters;
             "  -name -iname -path GLOB      -type bcdpfls         -size N[cwbkMG]",
             "  -user NAME  -group NAME      -links N              -empty",
             "  -newer FILE -mmin N          -mtime N              -cmin N",
+            "  -newermt TIME                -newerct TIME",
             "  -maxdepth N                  -print0               -a -o ! ( )", "",
             "and three more:", "",
             "  -offline                     a part of it is offline",

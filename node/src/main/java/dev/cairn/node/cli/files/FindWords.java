@@ -9,12 +9,14 @@ import dev.cairn.proto.FindTest.Count;
 import dev.cairn.proto.FindTest.Pattern;
 import dev.cairn.proto.FindTest.Tests;
 import dev.cairn.text.Bytes;
+import dev.cairn.text.Times;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.ZoneId;
 import java.util.List;
 import java.util.OptionalInt;
 import java.util.function.Function;
@@ -90,6 +92,8 @@ final class FindWords {
             case "-user" -> found.setUid((int) Owners.id("passwd", argument(word)));
             case "-group" -> found.setGid((int) Owners.id("group", argument(word)));
             case "-newer" -> found.setAfter(after(changed(argument(word)), false));
+            case "-newermt" -> found.setAfter(after(time(argument(word)), false));
+            case "-newerct" -> found.setAfter(after(time(argument(word)), true));
             case "-mmin" -> found.mergeFrom(age(word, argument(word), MINUTE, false));
             case "-cmin" -> found.mergeFrom(age(word, argument(word), MINUTE, true));
             case "-mtime" -> found.mergeFrom(age(word, argument(word), DAY, false));
@@ -149,6 +153,11 @@ final class FindWords {
         } catch (IOException e) {
             throw new IllegalArgumentException("-newer " + file + ": there is no such file", e);
         }
+    }
+
+    /// To find(1), a date means the beginning of its day.
+    private Instant time(String text) {
+        return Times.parse(text.matches("\\d{4}-\\d\\d-\\d\\d") ? text + "T00:00" : text, now.atZone(ZoneId.systemDefault()), Times.EXAMPLES);
     }
 
     private static After after(Instant time, boolean ctime) {

@@ -10,6 +10,7 @@ import dev.cairn.node.cli.Progress;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.crash.Crash;
 import dev.cairn.node.layout.RescueDevices;
 import dev.cairn.node.restart.Successor;
 import dev.cairn.node.status.Condition;
@@ -50,8 +51,10 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
         state.clearFailure();
         var heap = state.heap(environment.variables());
         var unit = BootUnit.of(state).filter(BootUnit::isEnabled).filter(_ -> BootUnit.obstacle().isEmpty());
+        var crash = Crash.of(state);
         if (unit.isPresent()) startAs(unit.get(), heap);
         else startHere(heap);
+        crash.ifPresent(found -> progress.warn("the node " + found.what()));
         state.takeWarning().ifPresent(what -> progress.warn(advice().complete(what)));
     }
 
@@ -263,7 +266,8 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
         var log = " (its log: " + state.log() + ")";
         var failure = state.failure();
         if (failure.isPresent()) return advice().complete(failure.get()) + log;
-        return "the node ended" + (process == null ? "" : " with " + process.exitValue()) + " before it was usable" + log;
+        return "the node ended" + (process == null ? "" : " with " + process.exitValue()) + " before it was usable"
+                + Crash.of(state).map(crash -> "; it " + crash.what() + crash.prevention().map(how -> "; " + how).orElse("")).orElse("") + log;
     }
 
     /// The launcher knows how a node's JVM is to be started; without it, this JVM's own program is started anew.

@@ -6,6 +6,7 @@ import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.crash.Crash;
 import dev.cairn.node.member.HistoryFile;
 import dev.cairn.node.status.Condition;
 import dev.cairn.proto.NodeReport;
@@ -13,6 +14,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.List;
+import java.util.Optional;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -78,8 +80,10 @@ final class StatusCommand extends StateCommand.Printing {
 
     private Condition whyStopped(StateDirectory state) {
         try {
-            return new HistoryFile(state).obstacle()
-                    .orElseGet(() -> new Condition(Condition.Name.NOT_RUNNING, whyNotRunning(state), howToStart(state)));
+            var crash = state.exists() && !state.nodeAlive() ? Crash.of(state) : Optional.<Crash>empty();
+            return new HistoryFile(state).obstacle().orElseGet(() -> new Condition(Condition.Name.NOT_RUNNING,
+                    whyNotRunning(state) + crash.map(found -> "; it " + found.what()).orElse(""),
+                    crash.flatMap(Crash::prevention).map(how -> how + "; then ").orElse("") + howToStart(state)));
         } catch (IOException e) {
             return new Condition(Condition.Name.NOT_RUNNING, e.getMessage(), howToStart(state));
         }
