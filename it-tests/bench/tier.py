@@ -137,6 +137,7 @@ def measure(variant, work, prefix):
             agent.wait()
         cairn("down", "--state", state)
         shutil.rmtree(state)
+        mount.rmdir()
         if (work / "store").exists():
             shutil.rmtree(work / "store")
 

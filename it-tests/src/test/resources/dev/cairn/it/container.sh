@@ -14,13 +14,15 @@ mount --bind data data
 mount --bind --make-shared mounts mounts
 mount -t tmpfs -o mode=755 none memory
 
-# Each container has another host name, and a /run and a memory limit of its own.
+# Each container has another host name, and a /run and a memory limit of its own. It has no record of earlier mounts.
 launch() {
     count=$((count + 1))
     # shellcheck disable=SC2016
     CAIRN_CONTAINER=1 unshare --uts --mount --propagation unchanged ${OWN_PIDS:+--pid --mount-proc} --kill-child sh -ec '
         echo "$1" >/proc/sys/kernel/hostname
         mount -t tmpfs none /run
+        mkdir -p /var/lib/cairn
+        mount -t tmpfs none /var/lib/cairn
         mount -t tmpfs none /sys/fs/cgroup
         echo "$2" >/sys/fs/cgroup/memory.max
         shift 2
@@ -84,4 +86,14 @@ test "$(findmnt -n "$archive" | wc -l)" = 1
 diff -r "$repository/docs" "$archive/docs"
 diff -r "$repository/deploy" "$archive/deploy"
 cmp data/cairn/node_id first-id
+grep 'the node crashed at about .* may be lost' log
+stop
+
+# The host's disk is not mounted.
+mv data/cairn away
+refused "rmdir $archive" up "$archive"
+refused 'would repeat --new' up --new "$archive"
+test ! -e data/cairn
+rmdir "$archive"
+start
 stop

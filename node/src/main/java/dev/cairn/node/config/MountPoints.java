@@ -1,5 +1,7 @@
 package dev.cairn.node.config;
 
+import dev.cairn.block.AtomicFile;
+import dev.cairn.block.Container;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.MountTable;
 import dev.cairn.quorum.journal.FileTree;
@@ -7,6 +9,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -19,8 +22,12 @@ import java.util.UUID;
 /// Unlike [RunningNodes] it outlives the node and a reboot.
 ///
 /// Each mount point has one file, named by a hash of its path. The file holds that path, a zero byte, and the state directory.
+/// If the state directory is not on the root file system, a second file `HASH.disk` holds the mount point of its file system.
+///
+/// These files may vanish together with the state directory, as in a container. Then a copy lies beside the mount point, in `.NAME.cairn`.
 public record MountPoints(Path dir) {
     private static final int LINKS_MAX = 40;
+    private static final int RECORD_BYTES_MAX = 8192;
 
     public record Entry(Path mountPoint, StateDirectory state) {}
 
@@ -41,12 +48,58 @@ public record MountPoints(Path dir) {
         var file = fileOf(mountPoint);
         FileTree.replace(file, file.getFileName() + ".new", FileNames.bytes(mountPoint), new byte[1], FileNames.bytes(state.dir()));
         var mounted = MountTable.read();
+        var disk = fileSystemOf(state.dir(), mounted);
+        if (disk.getParent() == null) {
+            Files.deleteIfExists(diskFile(file));
+        } else {
+            FileTree.replace(diskFile(file), file.getFileName() + ".new", FileNames.bytes(disk));
+        }
         for (var other : files()) {
             if (read(other).filter(entry -> Files.notExists(entry.state.dir()) && mounted.at(entry.mountPoint).isEmpty()
-                    && Files.notExists(entry.mountPoint)).isPresent()) {
+                    && Files.notExists(entry.mountPoint)).isPresent() && !lacksDisk(other, mounted)) {
                 Files.deleteIfExists(other);
+                Files.deleteIfExists(diskFile(other));
             }
         }
+        var beside = besideOf(mountPoint);
+        var home = fileSystemOf(dir, mounted);
+        if (Container.current().isPresent() || Files.exists(beside)
+                || (home.getParent() != null && !home.equals(fileSystemOf(beside.getParent(), mounted)))) {
+            // Others may write to this directory, so the temporary file gets a name that they cannot foresee.
+            AtomicFile.store(beside, fresh -> Files.write(fresh, Files.readAllBytes(file)));
+        }
+    }
+
+    private static Path fileSystemOf(Path path, MountTable mounted) throws IOException {
+        return mounted.containing(path.toRealPath()).map(MountTable.Entry::dir).orElse(path.getRoot());
+    }
+
+    /// The node whose volume programs expect at this mount point. Unlike [#find], it may come from a file that anybody has written.
+    /// Somebody who has removed the mount point itself expects nothing there, unless a disk has taken it away with the state directory.
+    public Optional<Entry> expectedAt(Path mountPoint, MountTable mounted) throws IOException {
+        boolean isOwn = find(mountPoint).isPresent();
+        var file = isOwn ? fileOf(mountPoint) : besideOf(mountPoint);
+        if (!Files.isRegularFile(file) || !Files.isReadable(file) || Files.size(file) > RECORD_BYTES_MAX) {
+            return Optional.empty();
+        }
+        var real = withoutLinks(mountPoint);
+        boolean remains = mounted.at(real).isPresent() || (Files.exists(real)
+                && Files.readAttributes(real, BasicFileAttributes.class).creationTime().compareTo(Files.getLastModifiedTime(file)) <= 0);
+        return remains || (isOwn && lacksDisk(file, mounted)) ? read(file) : Optional.empty();
+    }
+
+    private static boolean lacksDisk(Path file, MountTable mounted) throws IOException {
+        return Files.exists(diskFile(file)) && mounted.at(FileNames.path(FileNames.text(Files.readAllBytes(diskFile(file))))).isEmpty();
+    }
+
+    private static Path diskFile(Path file) {
+        return FileNames.path(FileNames.text(file) + ".disk");
+    }
+
+    private static Path besideOf(Path mountPoint) {
+        var real = withoutLinks(mountPoint);
+        return real.getParent() == null ? real
+                : real.resolveSibling(FileNames.path("." + FileNames.text(real.getFileName()) + ".cairn"));
     }
 
     /// The path may lead to the mount point through other symbolic links than the node's did.

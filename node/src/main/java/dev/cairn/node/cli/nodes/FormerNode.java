@@ -1,7 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.block.Container;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
@@ -22,8 +24,15 @@ record FormerNode(MountPoints mountPoints, MountTable mounted) {
             return Optional.empty();
         }
         if (entry.isPresent() && !entry.get().state().exists()) {
-            throw new CommandFailure(("%s was last mounted by the node in %s, which is not there; bring that directory back, "
-                    + "or run 'cairn up --state STATE DIR' to mount another volume").formatted(dir, entry.get().state().dir()));
+            throw missing(dir, entry.get().state());
+        }
+        var foreign = mountPoints.expectedAt(dir, mounted).filter(found -> entry.isEmpty() && !isFor(usual, dir));
+        if (foreign.isPresent() && !foreign.get().state().exists()) {
+            throw missing(dir, foreign.get().state());
+        }
+        if (foreign.isPresent() && !foreign.get().state().equals(usual)) {
+            throw new CommandFailure("%s was last mounted by the node in %s; start it with 'cairn up --state %s DIR'"
+                    .formatted(dir, foreign.get().state().dir(), Advice.quote(foreign.get().state().dir())));
         }
         var current = entry.filter(found -> isFor(found.state(), found.mountPoint()) || hasNoMount(found.state()));
         if (current.isEmpty() && mounted.cairnAt(dir) && !isFor(usual, dir)) {
@@ -33,7 +42,9 @@ record FormerNode(MountPoints mountPoints, MountTable mounted) {
     }
 
     /// Before `up` makes a volume in this state directory.
-    void checkNewVolume(Path dir, StateDirectory state) throws IOException {
+    ///
+    /// @param isMeant the user has asked for a new volume, or joins one that exists
+    void checkNewVolume(Path dir, StateDirectory state, boolean isMeant) throws IOException {
         if (Files.exists(state.metaImage()) || new MemberFile(state).exists()) {
             return;    // only its configuration is made anew
         }
@@ -42,11 +53,24 @@ record FormerNode(MountPoints mountPoints, MountTable mounted) {
             throw new CommandFailure("%s belongs to a node and has no node.conf; start that node the way it was started before"
                     .formatted(state.dir()));
         }
+        var lost = mountPoints.expectedAt(dir, mounted).map(MountPoints.Entry::state).filter(former -> !former.exists());
+        if (lost.isPresent() && !isMeant) {
+            throw missing(dir, lost.get());
+        }
         // The dead mount of a volume that has been deleted is in nobody's way.
-        boolean deleted = mounted.cairnAt(dir) && mountPoints.find(dir).filter(entry -> !entry.state().exists()).isPresent();
+        boolean deleted = mounted.cairnAt(dir) && lost.isPresent();
         if (mounted.at(dir).isPresent() && !deleted) {
             throw taken(dir);
         }
+    }
+
+    /// A container repeats its command at each start, so `--new` would switch this guard off for good.
+    private CommandFailure missing(Path dir, StateDirectory state) {
+        var remove = (mounted.cairnAt(dir) ? "umount %1$s && " : "") + "rmdir %1$s";
+        return new CommandFailure(("%s was last mounted by the node in %s, which is not there; mount its disk or bring that directory "
+                + "back, or see docs/operations/recovery.md. For a new, empty volume, ").formatted(dir, state.dir())
+                + (Container.current().isPresent() ? "run \"%s\" on the host".formatted(remove.formatted(Advice.quote(dir)))
+                        : "add --new, as in 'cairn up --new --state %s DIR'".formatted(Advice.quote(state.dir()))));
     }
 
     private CommandFailure taken(Path dir) {

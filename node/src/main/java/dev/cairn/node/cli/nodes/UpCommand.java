@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.block.Container;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DiskIdentity;
 import dev.cairn.block.DiskSearch;
@@ -92,6 +93,9 @@ final class UpCommand extends StateCommand {
             description = "Options as in 'cairn mount --help'. Later starts keep them; 'defaults' drops the earlier ones of the mount.")
     List<String> options = List.of();
 
+    @Option(names = "--new", description = "Make a new, empty volume although the one that DIR had last is missing.")
+    boolean isNew;
+
     @Option(names = "--compliance", description = "On a new volume, not even root can end or shorten a retention: see 'cairn retain --help'.")
     boolean compliance;
 
@@ -117,7 +121,7 @@ final class UpCommand extends StateCommand {
     @Override
     public void run() throws IOException {
         var former = new FormerNode(MountPoints.of(environment().variables()), MountTable.read());
-        if (stateOption == null) former.of(environment().absolute(dirArgument), state()).ifPresent(found -> {
+        if (stateOption == null && !isNew) former.of(environment().absolute(dirArgument), state()).ifPresent(found -> {
             stateOption = found.state().dir();
             dirArgument = found.mountPoint();
         });
@@ -131,6 +135,9 @@ final class UpCommand extends StateCommand {
             throw usage("--compliance is for the command that makes a volume, and cannot be added later");
         if (dir.startsWith(state.dir()) || state.dir().startsWith(dir))
             throw usage("DIR and STATE lie within each other (" + dir + " and " + state.dir() + ")");
+        if (isNew && Container.current().isPresent()) throw usage("a container would repeat --new at each start; leave it out");
+        if (isNew && token != null) throw usage("--new and --join exclude each other");
+        if (isNew && state.exists()) throw usage("there is a volume in " + state.dir() + " already: leave out --new, or give another --state");
         var cluster = cluster(state);
         if (dataForm != null) checkDataForm(state);
         if (atBoot && notAtBoot) throw usage("--at-boot and --no-at-boot exclude each other");
@@ -145,10 +152,12 @@ final class UpCommand extends StateCommand {
             return;
         }
         ContainerChecks.requirePersistent(Stream.concat(Stream.of(state.dir()), cluster.disks().stream()).toList());
-        if (!state.exists()) former.checkNewVolume(dir, state);
         if (!state.exists() && token == null && Files.exists(state.pendingRecovery()))
             throw new CommandFailure(("a recovery into %s has not been finished, so this would make a new, empty volume. Repeat "
                     + "'cairn recover --state STATE DISK...', or join; for a new volume, delete %s").formatted(state.dir(), state.pendingRecovery()));
+        // A disk with a label is refused later, with advice that fits it better.
+        if (!state.exists()) former.checkNewVolume(dir, state,
+                isNew || token != null || cluster.disks().stream().anyMatch(disk -> DiskSearch.read(disk).isPresent()));
         if (dryRun.wanted) print("would %s, and mount it at %s", cluster.rehearse(), dir);
         if (dryRun.stops(this)) return;
         start(state, dir, cluster);
