@@ -87,8 +87,13 @@ public final class Libc {
     ///
     /// @param mount a descriptor of anything on the mount
     public static int openInode(int mount, long ino, int flags) {
+        return openInode(mount, ino, 0, flags);
+    }
+
+    /// The same for a node of a snapshot, which may have a later generation.
+    public static int openInode(int mount, long ino, int generation, int flags) {
         return run("open_by_handle_at", (errno, arena) -> {
-            var handle = arena.allocateFrom(JAVA_INT, ByHandle.HANDLE_BYTES, ByHandle.TYPE, (int) (ino >>> 32), (int) ino, 0);
+            var handle = arena.allocateFrom(JAVA_INT, ByHandle.HANDLE_BYTES, ByHandle.TYPE, (int) (ino >>> 32), (int) ino, generation);
             return (int) ByHandle.OPEN.invokeExact(errno, mount, handle, flags);
         });
     }

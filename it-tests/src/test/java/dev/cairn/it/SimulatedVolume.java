@@ -20,6 +20,7 @@ import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.server.core.ServerCore;
 import dev.cairn.quorum.server.decision.Decision;
@@ -80,6 +81,8 @@ final class SimulatedVolume implements AutoCloseable {
     volatile boolean hasRealDate;
     /// Readers get leases that outlast a test, and no deletion waits for them.
     volatile boolean breaksSnapshotLeases;
+    /// Above the last snapshot's number: the volume acts as if it had made and deleted so many.
+    volatile int agedSnapshotNr;
     private final Recording recording;
     private final Map<Integer, DeviceGate> gates = new HashMap<>();
     final MountClient mount;
@@ -185,6 +188,11 @@ final class SimulatedVolume implements AutoCloseable {
                 var request = ServerRequest.parseFrom(message.request().toByteArray());
                 if (breaksSnapshotLeases && request.hasGetSnapshots())
                     request = request.toBuilder().setGetSnapshots(request.getGetSnapshots().toBuilder().clearLease()).build();
+                if (agedSnapshotNr > state.snapshots().lastNr()) {
+                    state.apply(ServerEvent.newBuilder().setNr(state.eventNr() + 1)
+                            .setSnapshotCreated(SnapshotInfo.newBuilder().setNr(agedSnapshotNr)).build());
+                    state.apply(ServerEvent.newBuilder().setNr(state.eventNr() + 1).setSnapshotDeleted(agedSnapshotNr).build());
+                }
                 serverRequests.increment();
                 if (request.hasRenewLease() || request.hasGetSpaceReport()) heartbeats.increment();
                 mounts.put(request.getRid(), message.replyTo());

@@ -55,6 +55,9 @@ final class NodeMetrics {
         gauge("cairn.inodes", "Inodes in the volume", () -> look().report().getSpace().getInodeCount());
         gauge("cairn.free.extents", "Extents that the free space consists of", () -> look().report().getSpace().getFreeExtents());
         gauge("cairn.snapshot.extents", "Extents that the server keeps for snapshots", () -> look().report().getSpace().getSnapshotExtents());
+        gauge("cairn.inode.numbers", "Inode numbers given out, ever", () -> look().report().getSpace().getInodeNumbers());
+        gauge("cairn.snapshot.numbers", "Snapshot numbers given out, ever", () -> look().report().getSpace().getSnapshotNumbers());
+        gauge("cairn.chunk.map.entries", "Entries of the chunk map", () -> look().report().getSpace().getChunkMapEntries());
         gauge("cairn.term", "Term of the server that this node last heard", () -> look().report().getTerm());
         gauge("cairn.mounts", "Mounts that this node serves", () -> look().servingMounts());
         gauge("cairn.ready", "1 when usable, as /ready says", () -> look().ready() ? 1 : 0);

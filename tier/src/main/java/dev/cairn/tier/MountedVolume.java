@@ -66,12 +66,12 @@ public final class MountedVolume implements Volume {
     public final Path root;
     private final int fd;
     private final FullVolume full;
-    /// What the kernel adds to the inode numbers of a snapshot; 0 for the live volume.
-    private final long nodePrefix;
+    /// 0 for the live volume.
+    private final int snapshotNr;
     private volatile int format;
 
-    private MountedVolume(Path root, int fd, long nodePrefix) {
-        this.nodePrefix = nodePrefix;
+    private MountedVolume(Path root, int fd, int snapshotNr) {
+        this.snapshotNr = snapshotNr;
         this.root = root;
         this.fd = fd;
         full = new FullVolume(root);
@@ -341,7 +341,7 @@ public final class MountedVolume implements Volume {
     }
 
     boolean isSnapshot() {
-        return nodePrefix != 0;
+        return snapshotNr != 0;
     }
 
     @Override
@@ -349,7 +349,7 @@ public final class MountedVolume implements Volume {
         var dir = root.resolve(".snapshots").resolve(snapshot.getName());
         int opened = Libc.open(dir.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
         // Inode numbers in snapshots begin at 2^44.
-        if (opened >= 0 && Libc.stat(opened).stat().inode() >>> 44 != 0) return new MountedVolume(dir, opened, SnapshotNodes.prefix(snapshot.getNr()));
+        if (opened >= 0 && Libc.stat(opened).stat().inode() >>> 44 != 0) return new MountedVolume(dir, opened, snapshot.getNr());
         if (opened >= 0) Libc.close(opened);
         if (snapshots().getSnapshotsList().stream().noneMatch(other -> other.getNr() == snapshot.getNr())) return null;
         throw new IOException("cannot open " + dir + ": if a file or directory of yours is called .snapshots, rename it");
@@ -436,7 +436,11 @@ public final class MountedVolume implements Volume {
 
     /// @return a descriptor; -1 when the file is gone
     public int open(long ino, int flags) throws IOException {
-        int file = Libc.openInode(fd, nodePrefix | ino, flags);
+        int generation = SnapshotNodes.generation(snapshotNr);
+        int file = Libc.openInode(fd, isSnapshot() ? SnapshotNodes.prefix(snapshotNr) | ino : ino, generation, flags);
+        // The kernel refuses the handle while it caches the same node of a deleted snapshot. That must not pass for a deleted file.
+        if (file == -Errno.ESTALE.number() && generation > 0 && stat(ino) != null)
+            throw new IOException("cannot open inode " + ino + " in " + root + ": the next snapshot will do");
         if (file == -Errno.ESTALE.number() || file == -Errno.ENOENT.number()) return -1;
         if (file < 0) throw new IOException("cannot open inode " + ino + ": " + Libc.reason(-file)
                 + (file == -Libc.EPERM ? "; an agent needs CAP_DAC_READ_SEARCH, as root has it" : ""));

@@ -62,7 +62,7 @@ final class PolicyValues {
     Duration snapshotInterval(String name) {
         var interval = interval(name);
         if (interval.toHours() == 0) {
-            warnings.add(complaint(name, "each takes one of the 524,287 snapshots that a volume can ever make; want an hour or more"));
+            warnings.add(complaint(name, "each makes a snapshot, which pauses all writers; want an hour or more"));
         }
         return interval;
     }

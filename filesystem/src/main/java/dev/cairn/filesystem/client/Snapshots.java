@@ -13,6 +13,7 @@ import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation;
@@ -21,9 +22,11 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 
 /// A mount's access to the volume's snapshots. Every method may wait for the server, and may throw [Errno.Failure].
 public final class Snapshots {
@@ -37,6 +40,8 @@ public final class Snapshots {
     private final VolumeClient client;
     /// By snapshot number, the least recently used first. Guarded by itself.
     private final LinkedHashMap<Integer, RunSet> manifests = new LinkedHashMap<>(MANIFESTS_CACHED, 1, true);
+    /// As of the last look at all snapshots. A tag that is not here is its own number.
+    private volatile Map<Integer, Integer> nrByTag = Map.of();
 
     Snapshots(VolumeClient client) {
         this.client = client;
@@ -98,8 +103,27 @@ public final class Snapshots {
 
     /// Proves that the snapshot existed when this call began, or fails with ESTALE.
     private Lease lease(int nr) {
-        return held.numbered(nr, System.nanoTime()).or(() -> askForLease(GetSnapshots.newBuilder().setNr(nr)))
-                .orElseThrow(Errno.ESTALE::failure);
+        return findLease(nr).orElseThrow(Errno.ESTALE::failure);
+    }
+
+    /// Whether [#readTagged] can do without the server.
+    public boolean holdsTag(int tag) {
+        return held.numbered(nrByTag.getOrDefault(tag, tag), System.nanoTime()).isPresent();
+    }
+
+    /// The snapshot that has this tag now, or ESTALE. A tag keeps its snapshot until that is deleted.
+    public SnapshotInfo tagged(int tag) {
+        int known = nrByTag.getOrDefault(tag, tag);
+        return findLease(known).or(() -> {
+            // A server before version 0.8 may give a tag out twice. The older snapshot keeps it.
+            var found = all().stream().map(SnapshotInfo::getNr).collect(Collectors.toMap(SnapshotNodes::tagOfNr, nr -> nr, Math::min));
+            nrByTag = found;
+            return Optional.ofNullable(found.get(tag)).flatMap(this::findLease);
+        }).orElseThrow(Errno.ESTALE::failure).snapshot();
+    }
+
+    private Optional<Lease> findLease(int nr) {
+        return held.numbered(nr, System.nanoTime()).or(() -> askForLease(GetSnapshots.newBuilder().setNr(nr)));
     }
 
     private Optional<Lease> askForLease(GetSnapshots.Builder asked) {
@@ -109,7 +133,16 @@ public final class Snapshots {
 
     /// Lets `reader` look at a snapshot. After ESTALE the caller must discard whatever `reader` has found.
     public void read(int nr, BiConsumer<ReadTx, SnapshotInfo> reader) {
-        var info = lease(nr).snapshot();
+        read(lease(nr).snapshot(), reader);
+    }
+
+    /// As [#read], of the snapshot that the kernel's nodes with this tag belong to.
+    public void readTagged(int tag, BiConsumer<ReadTx, SnapshotInfo> reader) {
+        read(tagged(tag), reader);
+    }
+
+    private void read(SnapshotInfo info, BiConsumer<ReadTx, SnapshotInfo> reader) {
+        int nr = info.getNr();
         var view = view(info);
         try {
             reader.accept(view, info);

@@ -73,7 +73,8 @@ final class AdminRestores {
         }
         var calls = call.request.calls;
         var asked = call.asked.getRestoreOffline();
-        int nr = SnapshotNodes.nr(buffer.node());
+        int nr = calls.client.snapshots.tagged(SnapshotNodes.tag(buffer.node())).getNr();
+        calls.handles.requireOfSnapshot(buffer.argU64(FuseProtocol.IOCTL_HANDLE), nr);
         var snapshot = calls.client.snapshots.open(nr);
         var saved = Attributes.get(snapshot, SnapshotNodes.ino(buffer.node()));
         var contents = OfflineContents.of(snapshot, saved);

@@ -4,6 +4,7 @@ import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.proto.RestoreGuard;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.SnapshotNodes;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -20,6 +21,8 @@ public final class FileHandles {
         public final long ino;
         /// The kernel reads and writes past its page cache.
         public final boolean directIo;
+        /// See [SnapshotNodes#generation].
+        private final int generation;
         private final int accessMode;
         private long failedEnd = Long.MAX_VALUE;
         private long failedAtNanos;
@@ -27,8 +30,9 @@ public final class FileHandles {
 
         /// @param flags    of open(2)
         /// @param openedAs the FOPEN_ flags of the reply
-        public OpenFile(long ino, int flags, int openedAs) {
+        public OpenFile(long ino, int generation, int flags, int openedAs) {
             this.ino = ino;
+            this.generation = generation;
             accessMode = flags & FuseProtocol.O_ACCMODE;
             directIo = (openedAs & FuseProtocol.FOPEN_DIRECT_IO) != 0;
         }
@@ -56,7 +60,7 @@ public final class FileHandles {
         }
 
         private synchronized SavedMount.File.Builder saved() {
-            return SavedMount.File.newBuilder().setIno(ino).setAccessMode(accessMode).setDirectIo(directIo)
+            return SavedMount.File.newBuilder().setIno(ino).setGeneration(generation).setAccessMode(accessMode).setDirectIo(directIo)
                     .setWriteBackErrno(writeBackError == null ? 0 : writeBackError.number());
         }
 
@@ -127,6 +131,12 @@ public final class FileHandles {
         return files.get(handle);
     }
 
+    /// ESTALE if the file was opened in a deleted snapshot whose tag this one has taken over.
+    public void requireOfSnapshot(long handle, int nr) {
+        OpenFile file = files.get(handle);
+        if (file != null && file.generation != SnapshotNodes.generation(nr)) throw Errno.ESTALE.failure();
+    }
+
     public void forEach(BiConsumer<Long, OpenFile> each) {
         files.forEach(each);
     }
@@ -175,7 +185,8 @@ public final class FileHandles {
         guards.putAll(saved.getGuardsMap());
         saved.getDirectoriesMap().forEach(this::directoryOpened);
         for (var was : saved.getFilesList()) {
-            var file = new OpenFile(was.getIno(), was.getAccessMode(), was.getDirectIo() ? FuseProtocol.FOPEN_DIRECT_IO : 0);
+            var file = new OpenFile(was.getIno(), was.getGeneration(), was.getAccessMode(),
+                    was.getDirectIo() ? FuseProtocol.FOPEN_DIRECT_IO : 0);
             if (was.getWriteBackErrno() != 0) file.writeBackFailed(Errno.of(was.getWriteBackErrno()));
             opened(was.getHandle(), file);
         }

@@ -88,7 +88,7 @@ final class OpenCall implements Call {
         // close would also take such an error away from the writer.
         if ((flags & O_ACCMODE) != O_RDWR && !calls.has(POSIX_LOCKS)) openedAs |= FOPEN_NOFLUSH;
         request.buffer.replyOpened(calls.assumedKernel.heeded(openedAs));
-        return new OpenFile(node, flags, openedAs);
+        return new OpenFile(node, request.buffer.generation(), flags, openedAs);
     }
 
     private static boolean givesPrivileges(ReadTx tx, Inode inode) {

@@ -16,6 +16,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.GETXATTR;
 import static dev.cairn.fuse.wire.FuseProtocol.INTERRUPT;
 import static dev.cairn.fuse.wire.FuseProtocol.IOCTL;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_HANDLE;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_OFFSET;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_SIZE;
 import static dev.cairn.fuse.wire.FuseProtocol.LINK;
@@ -69,6 +70,7 @@ import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.function.Function;
 
@@ -139,8 +141,8 @@ final class SnapshotCall implements Call {
             default -> throw Errno.ENOSYS.failure();
         }
         if (!SnapshotNodes.isInSnapshot(node)) buffer.replyEntry(directory(true));
-        else if (SnapshotNodes.nr(node) == 0) serveDirectory();
-        else serveFile(SnapshotNodes.nr(node));
+        else if (SnapshotNodes.tag(node) == 0) serveDirectory();
+        else serveFile(SnapshotNodes.tag(node));
     }
 
     @Override
@@ -165,7 +167,7 @@ final class SnapshotCall implements Call {
         inode.nlink = 1;
         inode.size = 0;
         // NFS clients and Samba keep a listing until the mtime changes.
-        inode.mtimeNsec = (int) changes;
+        inode.mtimeNsec = (int) (changes % Duration.ofSeconds(1).toNanos());
         buffer.inSnapshot(SnapshotNodes.prefix(0), SnapshotNodes.DIRECTORY_ST_INO);
         long nanos = lease.map(held -> held.nanosLeft(System.nanoTime())).orElse(0L);
         // A revoke cannot take back the attributes of an inode that the kernel is only about to learn of.
@@ -212,13 +214,22 @@ final class SnapshotCall implements Call {
             buffer.replyEntry(live(tx -> Attributes.get(tx, Inode.ROOT_INO)));
         } else {
             var lease = calls.client.snapshots.lease(new String(name, StandardCharsets.UTF_8)).orElseThrow(Errno.ENOENT::failure);
+            requireOwnTag(lease.snapshot());
             calls.client.snapshots.read(lease.snapshot().getNr(), (view, info) -> {
                 var root = Attributes.get(view, Inode.ROOT_INO);
                 long nanos = lease.nanosLeft(System.nanoTime());
-                buffer.inSnapshot(SnapshotNodes.prefix(info.getNr()), SnapshotNodes.stInoBits(info));
+                buffer.inSnapshot(info);
                 buffer.limitTimeouts(nanos, nanos);
                 buffer.replyEntry(root);
             });
+        }
+    }
+
+    /// A server before version 0.8 does not skip the tags that are in use. Such a snapshot's nodes would lead into another one.
+    private void requireOwnTag(SnapshotInfo snapshot) {
+        int tag = SnapshotNodes.tagOfNr(snapshot.getNr());
+        if (tag != snapshot.getNr() && (tag == 0 || calls.client.snapshots.tagged(tag).getNr() != snapshot.getNr())) {
+            throw Errno.ESTALE.failure();
         }
     }
 
@@ -239,11 +250,11 @@ final class SnapshotCall implements Call {
 
     // ---- the files of one snapshot
 
-    private void serveFile(int nr) {
-        if (buffer.opcode() == IOCTL || calls.client.snapshots.held.numbered(nr, System.nanoTime()).isEmpty()) request.mayWait();
+    private void serveFile(int tag) {
+        if (buffer.opcode() == IOCTL || !calls.client.snapshots.holdsTag(tag)) request.mayWait();
         else request.mayWaitForDevice();
         try {
-            calls.client.snapshots.read(nr, this::serveFile);
+            calls.client.snapshots.readTagged(tag, this::serveFile);
         } catch (Errno.Failure e) {
             takeBack();
             throw e;
@@ -252,7 +263,11 @@ final class SnapshotCall implements Call {
 
     private void serveFile(ReadTx view, SnapshotInfo info) {
         int nr = info.getNr();
-        buffer.inSnapshot(SnapshotNodes.prefix(nr), SnapshotNodes.stInoBits(info));
+        buffer.inSnapshot(info);
+        // All three have the handle first.
+        if ((buffer.opcode() == READ || buffer.opcode() == LSEEK || buffer.opcode() == IOCTL) && buffer.has(Long.BYTES)) {
+            calls.handles.requireOfSnapshot(buffer.argU64(IO_HANDLE), nr);
+        }
         request.lookAt(view);
         switch (buffer.opcode()) {
             case READ -> request.replyPayload(new SnapshotRead(request, nr, view).read());

@@ -21,6 +21,8 @@ final class ReplyEncoder {
     private final CachePolicy cache;
     /// See [RequestBuffer#inSnapshot].
     long nodePrefix, inoPrefix;
+    /// Only the nodes of snapshots are ever used again.
+    int generation;
     /// See [RequestBuffer#limitTimeouts].
     long nameNanosMax = Long.MAX_VALUE, attributeNanosMax = Long.MAX_VALUE;
     /// See [RequestBuffer#trackNames].
@@ -40,7 +42,7 @@ final class ReplyEncoder {
     /// @param changed the reply is to a change of an inode that others may know: see [CachePolicy#changedAttributeNanos]
     int entry(MemorySegment out, long at, Inode inode, boolean changed) {
         put64(ENTRY_NODE, nodePrefix | inode.ino);
-        put64(ENTRY_GENERATION, 0);         // inode numbers are never reused
+        put64(ENTRY_GENERATION, generation);
         valid(ENTRY_VALID, ENTRY_VALID_NSEC, Math.min(nameNanosMax, nameNanos()));
         valid(ENTRY_ATTR_VALID, ENTRY_ATTR_VALID_NSEC, attributeNanos(inode, changed));
         attributes(ENTRY_ATTR, inode);

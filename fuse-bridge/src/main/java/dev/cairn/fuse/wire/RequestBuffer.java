@@ -7,6 +7,7 @@ import com.google.protobuf.UnsafeByteOperations;
 import dev.cairn.filesystem.DirectorySink;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.Libc;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotNodes;
@@ -97,6 +98,7 @@ public final class RequestBuffer implements DirectorySink {
         unique = in.get(U64, inAt + IN_UNIQUE);
         node = in.get(U64, inAt + IN_NODE);
         encoder.nodePrefix = encoder.inoPrefix = 0;
+        encoder.generation = 0;
         limitTimeouts(Long.MAX_VALUE, Long.MAX_VALUE);
         encoder.namesTracked = false;
         uid = in.get(U32, inAt + IN_UID);
@@ -132,6 +134,17 @@ public final class RequestBuffer implements DirectorySink {
         node = SnapshotNodes.ino(node);
         encoder.nodePrefix = nodePrefix;
         encoder.inoPrefix = inoPrefix;
+        encoder.generation = 0;
+    }
+
+    public void inSnapshot(SnapshotInfo snapshot) {
+        inSnapshot(SnapshotNodes.prefix(snapshot.getNr()), SnapshotNodes.stInoBits(snapshot));
+        encoder.generation = SnapshotNodes.generation(snapshot.getNr());
+    }
+
+    /// Of the snapshot that the request is about; 0 for the live volume.
+    public int generation() {
+        return encoder.generation;
     }
 
     /// The kernel may cache the reply's names and attributes no longer than this, whatever the [CachePolicy] allows.
@@ -148,7 +161,7 @@ public final class RequestBuffer implements DirectorySink {
     /// Whether the request is about the directory that lists the snapshots.
     public boolean isAboutSnapshotsDirectory() {
         long asked = kernelNode();
-        return SnapshotNodes.isInSnapshot(asked) && SnapshotNodes.nr(asked) == 0;
+        return SnapshotNodes.isInSnapshot(asked) && SnapshotNodes.tag(asked) == 0;
     }
 
     public int uid() {

@@ -65,8 +65,8 @@ public final class MirrorRules {
         return (moment.getSkippedCount() == 0 ? record.clearWhole() : record.setWhole(newestWhole(record))).setHeld(moment);
     }
 
-    /// A volume can make half a million snapshots in its life, which a stolen key could use up in days. So pulls are rationed on a day
-    /// with very many snapshots. Hourly ones never notice. This notes the beginning of a new day in the record.
+    /// Each snapshot pauses all writers and uses up a number, and a stolen key could ask for them without end. So pulls are rationed on
+    /// a day with very many snapshots. Hourly ones never notice. This notes the beginning of a new day in the record.
     static boolean admitPull(MirrorRecord.Builder record, int newestNr, long nowSeconds) {
         if (record.getDay() != nowSeconds / DAY_SECONDS || record.getDayFirstNr() == 0) {
             record.setDay(nowSeconds / DAY_SECONDS).setDayFirstNr(newestNr);

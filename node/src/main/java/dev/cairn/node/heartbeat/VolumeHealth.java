@@ -18,6 +18,7 @@ import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Redaction;
+import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.mount.MountStatus;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -25,12 +26,14 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.stream.Stream;
 
 /// Looks at the slots, the server, the mount and the devices of an open volume for `status`. It changes nothing.
 public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
+    private static final int NUMBERS_LOW_PERCENT = 75;
     /// The server's set, the journal's last snapshot of it, and the events since.
     private static final int HEAP_BYTES_PER_EXTENT = 10;
     /// Longer than any wait on a sound volume.
@@ -151,6 +154,7 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                     + heldBySnapshots(server.space().getMetadata())));
         }
         if (!server.scheduleTrouble().isEmpty()) found.add(new Condition(Name.SNAPSHOT_MISSED, server.scheduleTrouble()));
+        found.addAll(ofNumbers(server.space()));
         if (server.dataLow()) {
             found.add(new Condition(Name.DATA_LOW, "the data device is full" + heldBySnapshots(server.space().getData())
                     + (server.dataComes() ? "; a tier agent is freeing blocks, and writers wait for them" : "")));
@@ -168,6 +172,15 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         return neededBytes <= heapBytes / 2 ? Optional.empty() : Optional.of(new Condition(Name.HEAP_LOW,
                 "%d extents of free space and snapshots may take %s of this node's heap of %s; CAIRN_HEAP=%dg leaves room"
                         .formatted(extents, Bytes.human(neededBytes), Bytes.human(heapBytes), Math.ceilDiv(3 * neededBytes, 1L << 30))));
+    }
+
+    /// The last quarter lasts over a year, unless the volume gets more than 136 directories or 17 snapshots a second.
+    static List<Condition> ofNumbers(SpaceReport space) {
+        return Stream.of(Map.entry("inode", 100 * space.getInodeNumbers() / SnapshotNodes.INO_MAX),
+                        Map.entry("snapshot", 100L * space.getSnapshotNumbers() / SnapshotNodes.NR_MAX))
+                .filter(used -> used.getValue() >= NUMBERS_LOW_PERCENT).map(used -> new Condition(Name.NUMBERS_LOW,
+                        "the volume has used %d%% of the %s numbers that snapshots allow".formatted(used.getValue(), used.getKey())))
+                .toList();
     }
 
     private static String heldBySnapshots(Space space) {

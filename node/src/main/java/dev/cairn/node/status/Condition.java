@@ -149,6 +149,9 @@ public record Condition(Name name, String what, String action) {
         LIMIT_EXCEEDED(Severity.WARNING, "nothing is refused yet: delete something, or raise the limit; 'cairn quota list DIR' shows all limits"),
         /// A snapshot cannot be made, or waits for a mount.
         SNAPSHOT_MISSED(Severity.WARNING, "do what the message says; the server keeps trying"),
+        /// Three quarters of the numbers that snapshots need are used up.
+        NUMBERS_LOW(Severity.WARNING, "at the end the files still work, but schedules, restore points and mirrors stop. Before that, "
+                + "mirror the volume to a new one, and promote the mirror; see docs/reference/limits.md"),
         /// An agent cannot copy, release or stage.
         TIER_TROUBLE(Severity.WARNING, "'cairn tier status DIR' says what is not copied yet, which files cannot be read, and what to do"),
         /// A change has been due for longer than `copy.warn-after`, and the tier does not have it.

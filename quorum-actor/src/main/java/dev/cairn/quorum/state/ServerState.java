@@ -23,6 +23,7 @@ import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.transaction.Totals;
+import dev.cairn.transaction.Tx;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -347,7 +348,8 @@ public final class ServerState {
     }
 
     public SpaceReport report() {
-        return pools.report(mounts.size(), totals.inodes());
+        return pools.report(mounts.size(), totals.inodes()).toBuilder().setInodeNumbers(nextInodeGroup * Tx.GROUP_INODES)
+                .setSnapshotNumbers(snapshots.lastNr()).setChunkMapEntries(chunks().chunkCount()).build();
     }
 
     public int mountCount() {

@@ -118,8 +118,8 @@ final class SnapshotDesk {
             return Optional.of("a snapshot's name has up to 64 letters, digits and @_.:+- and begins with a letter, a digit, @ or _");
         if (table.named(name).isPresent()) return Optional.of("snapshot " + name + " exists already: choose another name");
         if (table.count() >= SNAPSHOTS_MAX) return Optional.of("the volume has " + SNAPSHOTS_MAX + " snapshots: delete one first");
-        if (table.lastNr() == SnapshotNodes.NR_MAX || state.nextInodeGroup() > SnapshotNodes.INO_MAX / Tx.GROUP_INODES)
-            return Optional.of("the volume has used up the inode numbers for snapshots");
+        if (table.lastNr() >= SnapshotNodes.NR_MAX || state.nextInodeGroup() > SnapshotNodes.INO_MAX / Tx.GROUP_INODES)
+            return Optional.of("the volume has used up the numbers for snapshots: copy its files to a new volume");
         if (missingBlocks() <= 0) return UndoSnapshots.obstacle(wanted, table.all().toList(), table.lastNr());
         return Optional.of("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize DIR'"
                 .formatted(Math.ceilDiv(missingBlocks() * SpacePools.METADATA_BLOCK_BYTES, 1 << 20)));
@@ -136,7 +136,8 @@ final class SnapshotDesk {
     private SnapshotsChanged create(DecisionDraft draft, SnapshotInfo.Builder info) {
         var obstacle = obstacle(info);
         if (obstacle.isPresent()) return refused(obstacle.get());
-        info.setNr(state.snapshots().lastNr() + 1).setSeq(horizon.getAsLong()).setFiles(state.totals().inodes())
+        info.setNr(SnapshotNodes.nextNr(state.snapshots().lastNr(), state.snapshots().all().toList()))
+                .setSeq(horizon.getAsLong()).setFiles(state.totals().inodes())
                 .setOfflineBlocks(state.totals().ofVolume(Total.OFFLINE)).setInoPrefix(freePrefix(info.getName()));
         info.setInSeries(SnapshotKind.formsSeries(info, state.snapshots().all().toList())
                 || (SnapshotKind.MANUAL.includes(info) && info.getCreatedSeconds() <= seriesOpenUntilSeconds));

@@ -149,7 +149,9 @@ public final class ScriptedMounts {
         if (grant == null || !grant.hasReport()) return;
         boolean gives = grant.getMetadataCount() + grant.getDataCount() > 0;
         if (nothingHappened && (gives || !reply.hasRefilled())) return;     // the first answer once more
-        check(grant.getReport().equals(state.report()), "the report is that of now");
+        // The same decision may grant inode numbers after the space.
+        check(grant.getReport().toBuilder().setInodeNumbers(state.report().getInodeNumbers()).build().equals(state.report()),
+                "the report is that of now");
         grants++;
         var metadata = grant.getReport().getMetadata();
         long target = 32, lowMark = 16, job = 16, log = 32, dataTarget = 512, dataLowMark = 128;     // of GEOMETRY
