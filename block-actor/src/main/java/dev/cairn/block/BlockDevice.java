@@ -70,6 +70,11 @@ public interface BlockDevice extends AutoCloseable {
         write(byteOffset, from);
     }
 
+    /// As [#write], but the bytes never stay in the buffer of [#writeBehind], so a failure is always the caller's.
+    default void writeThrough(long byteOffset, MemorySegment from) throws DeviceException {
+        write(byteOffset, from);
+    }
+
     void flush() throws DeviceException;
 
     /// Sends earlier writes from a cache of this machine to the device and waits for them, so that a later flush finds less to do.

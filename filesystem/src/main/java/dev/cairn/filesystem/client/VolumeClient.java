@@ -40,7 +40,7 @@ public final class VolumeClient implements Submitter {
         AGAIN,
         /// The plan has no bytes.
         NOTHING,
-        /// See [WriteCaller#accepts].
+        /// See [WriteCaller#accepts] and [WriteCaller#keeps].
         DECLINED
     }
 
@@ -132,6 +132,9 @@ public final class VolumeClient implements Submitter {
                 return Written.DECLINED;
             }
             DataIo.write(plan, caller.contents(plan));
+            if (!caller.keeps(plan)) {
+                return Written.DECLINED;
+            }
             finished = caller.run(OperationKind.FINISH_WRITE, plan, tx -> Writes.finish(tx, plan, Time.now(), killPriv));
             return finished == Outcome.DONE ? Written.DONE : Written.AGAIN;
         } catch (PartialBlockException _) {

@@ -15,6 +15,11 @@ public interface WriteCaller {
     /// Whether the plan is to be carried out. Otherwise its blocks go back.
     boolean accepts(DataPlan plan);
 
+    /// Whether the file is to get the blocks that have been written. Otherwise they go back.
+    default boolean keeps(DataPlan plan) {
+        return true;
+    }
+
     /// The bytes to write; null for a plan of zeros.
     MemorySegment contents(DataPlan plan);
 }

@@ -131,8 +131,10 @@ public final class DataIo {
     }
 
     /// Reserved blocks leave the mount only with a commit. Those that the file has already can go with its lock, without a flush.
+    /// A rewrite has to know of a failure before the file gives up its old blocks: later, the file's readers would inherit it.
     private static void store(DataPlan plan, DataPlan.Piece piece, long place, MemorySegment blocks) throws DeviceException {
-        if (piece.isReserved()) plan.device().writeBehind(place * BLOCK, blocks);
+        if (plan.kind == DataPlan.Kind.REWRITE) plan.device().writeThrough(place * BLOCK, blocks);
+        else if (piece.isReserved()) plan.device().writeBehind(place * BLOCK, blocks);
         else plan.device().write(place * BLOCK, blocks);
     }
 

@@ -102,7 +102,7 @@ public final class ScratchWrites {
             } catch (ChecksumException _) {
                 // The damage has been reported. The scratch block has to become free all the same.
             }
-            plan.device().write(block.place() * BLOCK, bytes);
+            plan.device().writeThrough(block.place() * BLOCK, bytes);
         }
     }
 

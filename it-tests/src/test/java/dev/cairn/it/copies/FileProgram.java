@@ -356,6 +356,17 @@ final class FileProgram {
         }
     }
 
+    /// Reads every committed file. None of them may be damaged.
+    void readAll() {
+        for (var path : List.copyOf(mount.quorum.log.contents().files().keySet())) {
+            try {
+                read(path);
+            } catch (DeviceException | Errno.Failure e) {
+                throw new Violation(Kind.UNREADABLE, "mount %x cannot read %s: %s".formatted(mount.rid(), path, e));
+            }
+        }
+    }
+
     static void planRead(ReadTx tx, long ino, DataPlan plan) {
         FileData.planRead(tx, ino, 0, 2L * FILE_CELLS_MAX * CELL_BYTES, plan);
     }

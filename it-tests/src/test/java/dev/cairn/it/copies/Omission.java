@@ -66,6 +66,10 @@ enum Omission {
     /// Each disk names a machine of its own.
     PARITY_SPREAD_OVER_MACHINES(Kind.FALSE_CLAIM),
 
+    // A FullPoolHistory plays this one.
+    /// A move's write goes into the buffer, as that of a program does.
+    MOVE_IS_WRITTEN_FIRST(Kind.UNREADABLE),
+
     // A ClusterHistory plays the following ones.
     /// Disks show nothing of their history to a start, a join or `device add`.
     CLUSTER_HISTORY_RULE(Kind.SILENT_LOSS),

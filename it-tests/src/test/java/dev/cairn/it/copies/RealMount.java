@@ -47,7 +47,7 @@ import java.util.function.Function;
 final class RealMount extends Link.Caller implements Submitter, MountListener {
     final Quorum quorum;
     final SimulatedScrubber scrubber;
-    private final SimulatedCompactor compactor;
+    final SimulatedCompactor compactor;
     private final ClusterHistory world;
     private final Machine machine;
     private final DeviceDirectory disks;

@@ -6,7 +6,7 @@ final class Violation extends AssertionError {
         /// A copy lacks committed bytes that it does not miss, or a block is missing in all its copies.
         INVARIANT,
         STALE_READ,
-        /// A read has failed, although no more fragments are bad than the code bears.
+        /// A read has failed, although no more fragments are bad than the code bears, or only background work has touched the file.
         UNREADABLE,
         /// A scrub or a verification has left a fragment bad.
         UNHEALED,

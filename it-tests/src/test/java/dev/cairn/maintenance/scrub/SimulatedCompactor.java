@@ -1,6 +1,7 @@
 package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.proto.CompactionRound;
 import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.replication.io.Waiting;
 import dev.cairn.transaction.Errno;
@@ -14,12 +15,14 @@ public final class SimulatedCompactor {
     private final ScrubView view;
     private final Compactor compactor;
     private final Executor fibers;
+    private final Runnable moved;
     private boolean running;
 
     public SimulatedCompactor(Submitter mount, Supplier<MountStatus> status, ChunkIo io, Waiting time, Executor fibers, Runnable moved) {
         view = new ScrubView(mount, status, io, time, () -> false);
         compactor = new Compactor(view, Runnable::run, _ -> moved.run());
         this.fibers = fibers;
+        this.moved = moved;
     }
 
     public void tick() {
@@ -31,6 +34,20 @@ public final class SimulatedCompactor {
                 }
             });
         }
+    }
+
+    /// Works through a round that no server has given, on the caller's fiber. Returns how many steps have failed at a device.
+    public int carryOut(CompactionRound round) {
+        var own = new Compactor(view, Runnable::run, _ -> moved.run());
+        int failed = 0;
+        for (boolean more = true; more; ) {
+            try {
+                more = own.advance(round);
+            } catch (DeviceException _) {
+                failed++;
+            }
+        }
+        return failed;
     }
 
     /// A step may fail when the mount is given up, and the next tick tries again.

@@ -3,7 +3,6 @@ package dev.cairn.maintenance.scrub;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.Stripes;
 import dev.cairn.block.DeviceException;
-import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Keys;
@@ -12,10 +11,6 @@ import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.CompactionRound;
-import dev.cairn.replication.map.ChunkMap;
-import dev.cairn.replication.map.Copy;
-import dev.cairn.replication.map.Losses;
-import dev.cairn.replication.planner.Spread;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
@@ -25,13 +20,11 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.function.LongConsumer;
-import java.util.stream.IntStream;
 import org.jspecify.annotations.NullMarked;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -87,6 +80,14 @@ final class Compactor {
         if (round == null || !able) {
             return false;
         }
+        if (!advance(round)) {
+            orders.finish(round);
+        }
+        return true;
+    }
+
+    /// Returns false when nothing is left to do in the round.
+    boolean advance(CompactionRound round) throws DeviceException {
         if (round.getId() != roundId) {
             begin(round);
         } else if (!walked && moves.size() < FILES_AT_ONCE && moves.values().stream().mapToInt(Deque::size).sum() < WAITING_PARTS_MAX) {
@@ -94,7 +95,7 @@ final class Compactor {
         } else if (!moves.isEmpty()) {
             moveSome();
         } else {
-            orders.finish(round);
+            return false;
         }
         return true;
     }
@@ -220,24 +221,10 @@ final class Compactor {
             return part.count();
         }
         var write = new DataPlan();
-        if (!live.rewrite(read, write, buffer, plan -> isGoodPlace(Scrubbing.places(plan), part.blocks()))) {
+        if (!live.move(read, write, buffer, plan -> Scrubbing.places(plan).stream().noneMatch(ranges::overlaps))) {
             return part.count();
         }
         movedBytes.accept(write.bytes());
         return Math.ceilDiv(write.bytes(), Sizes.BLOCK_BYTES);
-    }
-
-    /// A move never costs a block protection.
-    private boolean isGoodPlace(List<Extent> places, Extent source) {
-        return places.stream().noneMatch(ranges::overlaps) && live.chunks().look(map -> {
-            int before = fatalLosses(map, source).max().orElse(0);
-            return places.stream().flatMapToInt(place -> fatalLosses(map, place))
-                    .allMatch(after -> after >= Math.min(before, Spread.code(map.policy()).m() + 1));
-        });
-    }
-
-    private static IntStream fatalLosses(ChunkMap map, Extent blocks) {
-        return map.chunks(Role.DATA, blocks).stream().mapToInt(part -> Losses.fatal(
-                part.copies().stream().filter(copy -> map.isIn(copy) && !map.missesAny(copy, part.blocks())).toList(), Copy::device));
     }
 }

@@ -116,7 +116,7 @@ final class Repair {
                 fetch(policy, note, plan.offset(), block);
                 if (!current) requireProof(policy, note);
                 else if (Scrubbing.contradicts(plan, block)) throw new IOException("its copy does not match the block's checksum");
-                if (live && !restore() && !mount.rewrite(plan, block, 1)) {
+                if (live && !restore() && !mount.replace(plan, block)) {
                     throw new IOException("the file has changed, or the volume is full or read-only");
                 }
                 damage.setRepairedFrom(tier);

@@ -25,6 +25,8 @@ import dev.cairn.replication.io.Route;
 import dev.cairn.replication.io.Waiting;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.Losses;
+import dev.cairn.replication.planner.Spread;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
@@ -47,6 +49,7 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -279,13 +282,34 @@ final class ScrubView {
         }
     }
 
-    /// Writes `contents` to fresh blocks in place of the range of `read`, if they fit into so many extents.
-    boolean rewrite(DataPlan read, MemorySegment contents, int extentsMax) throws DeviceException {
-        return rewrite(read, new DataPlan(), contents, write -> write.bytes() >= read.bytes() && write.segments() <= extentsMax);
+    /// Writes `contents` to a fresh block in place of the damaged one of `read`.
+    boolean replace(DataPlan read, MemorySegment contents) throws DeviceException {
+        return rewrite(read, new DataPlan(), contents, _ -> true);
     }
 
-    /// @param write a new plan, which may come to cover only the beginning of the range
-    boolean rewrite(DataPlan read, DataPlan write, MemorySegment contents, Predicate<DataPlan> acceptable) throws DeviceException {
+    /// Gives sound blocks another place. The file stays where it was unless the new blocks are written, and as well protected as the old
+    /// ones. Nothing moves while commits fail, because other mounts could not get the file's lock back.
+    ///
+    /// @param write a new plan, which may come to cover only the beginning of the range of `read`
+    boolean move(DataPlan read, DataPlan write, MemorySegment contents, Predicate<DataPlan> acceptable) throws DeviceException {
+        return commits() && rewrite(read, write, contents, plan -> acceptable.test(plan) && keepsProtection(read, plan));
+    }
+
+    private boolean commits() {
+        return status.get().commitFailure() == null;
+    }
+
+    private boolean keepsProtection(DataPlan read, DataPlan write) {
+        int needed = Math.min(fatalLosses(read).max().orElse(0), chunks().look(map -> Spread.code(map.policy()).m() + 1));
+        return fatalLosses(write).allMatch(losses -> losses >= needed);
+    }
+
+    private IntStream fatalLosses(DataPlan plan) {
+        return Scrubbing.places(plan).stream().flatMap(place -> chunks().holders(Role.DATA, place).stream())
+                .mapToInt(copies -> Losses.fatal(copies, Copy::device));
+    }
+
+    private boolean rewrite(DataPlan read, DataPlan write, MemorySegment contents, Predicate<DataPlan> acceptable) throws DeviceException {
         try {
             return !readOnly.getAsBoolean() && client.write(OperationKind.REWRITE, write, tx -> Scrubbing.planRewrite(tx, read, write),
                     null, new Rewrite(client, contents, acceptable)) == VolumeClient.Written.DONE;
@@ -294,8 +318,9 @@ final class ScrubView {
         }
     }
 
-    /// See [Scrubbing#moveUnwritten].
+    /// See [Scrubbing#moveUnwritten]. Returns how many blocks have moved, or have to stay as in [#move].
     long moveUnwritten(long ino, Mapping part) {
+        if (!commits()) return part.count();
         return client.run(NAME, OperationKind.REWRITE.hold(), null, tx -> Scrubbing.moveUnwritten(tx, ino, part));
     }
 
@@ -307,6 +332,12 @@ final class ScrubView {
 
         @Override
         public boolean accepts(DataPlan plan) {
+            return acceptable.test(plan);
+        }
+
+        /// A disk may have refused the write, which counts as done if any copy has taken it.
+        @Override
+        public boolean keeps(DataPlan plan) {
             return acceptable.test(plan);
         }
 

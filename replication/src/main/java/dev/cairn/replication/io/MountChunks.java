@@ -281,6 +281,12 @@ public final class MountChunks {
         return new Route(map.version(), space, new Extent(start, end - start), targets, away, targets.size() == chunk.copies().size());
     }
 
+    /// For each chunk of the blocks, the copies that are in and lack none of them. This knows of failed writes before the map does.
+    public synchronized List<List<Copy>> holders(Role space, Extent blocks) {
+        return map.chunks(space, blocks).stream().map(part -> part.copies().stream().filter(copy -> map.isIn(copy)
+                && writes.lacking(copy, map).stream().noneMatch(set -> set.overlaps(part.blocks()))).toList()).toList();
+    }
+
     /// Whether what was read from a target counts. The copy may have been dropped meanwhile, and its place used again.
     public synchronized boolean stillHolds(Route route, Target target) {
         if (route.version() == map.version()) {

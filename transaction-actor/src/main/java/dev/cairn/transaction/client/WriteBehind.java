@@ -220,9 +220,14 @@ final class WriteBehind extends ForwardingDevice {
     @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
         if (!inBuffer(byteOffset, from.byteSize(), queued -> queued.copyFrom(from))) {
-            awaitOverlapping(byteOffset, from.byteSize());
-            device.write(byteOffset, from);
+            writeThrough(byteOffset, from);
         }
+    }
+
+    @Override
+    public void writeThrough(long byteOffset, MemorySegment from) throws DeviceException {
+        awaitOverlapping(byteOffset, from.byteSize());
+        device.write(byteOffset, from);
     }
 
     @Override

@@ -34,6 +34,15 @@ public final class TrackedDevice extends ForwardingDevice {
         }
     }
 
+    @Override
+    public void writeThrough(long byteOffset, MemorySegment from) throws DeviceException {
+        try {
+            device.writeThrough(byteOffset, from);
+        } finally {
+            noteWritten();
+        }
+    }
+
     private void noteWritten() {
         if (!written.get()) written.set(true);
     }

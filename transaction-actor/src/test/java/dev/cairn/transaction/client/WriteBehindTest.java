@@ -119,6 +119,15 @@ class WriteBehindTest {
     }
 
     @Test
+    void a_write_through_reaches_the_device_also_where_the_buffer_has_older_bytes() throws Exception {
+        behind.writeBehind(0, blocks(2, 7));
+        behind.writeThrough(0, blocks(1, 8));
+        assertHas(disk, 0, 1, 8);
+        behind.flush();
+        assertHas(disk, 0, 1, 8);
+    }
+
+    @Test
     void small_appends_cost_no_transfers_of_their_own() throws Exception {
         var expected = blocks(100, 0);
         var tail = blocks(1, 0);
