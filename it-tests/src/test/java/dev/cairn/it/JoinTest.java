@@ -138,6 +138,7 @@ class JoinTest {
         var a = cluster.machine("a");
         var witness = cluster.machine("witness");
         witness.join(a.found("--data-size", "512M"), "--witness").orFail();
+        Trickle.spendEarlyCommits(witness.mount);
         write(witness, "before");
         Files.writeString(witness.mount.resolve("before"), "not committed");
         a.kill();

@@ -244,6 +244,7 @@ class SecretTest {
         makeVolume(3);
         mount("slot0", "slot1", "slot2", "served", "devices-retired");
         var served = new Writer("served");
+        Trickle.spendEarlyCommits(dir("devices-retired"));
         Files.writeString(dir("devices-retired").resolve("last"), "not fsynced");
         cairn("secret", "--new", "--without", id("devices-retired"), "--state", state("slot0")).orFail();
         assertThat(dir("served").resolve("last")).hasContent("not fsynced");

@@ -96,6 +96,7 @@ class StoppedClusterTest {
         write(b, "early");
         Scratch.await(Duration.ofMinutes(1), "two copies", () -> a.status().matches("(?s).*survives +any one device.*"));
         TestVolume.shell("cd '%s' && mkdir many && cd many && seq 1000 | xargs touch".formatted(a.mount)).orFail();
+        Trickle.spendEarlyCommits(a.mount);
         Files.writeString(a.mount.resolve("unsynced"), "unsynced".repeat(50_000));
         RecoveryPage.run(b, "cairn down").orFail();
         Scratch.refused(run(b, "recover", "--accept-loss"), "still answers");

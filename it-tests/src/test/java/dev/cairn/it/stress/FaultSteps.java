@@ -13,6 +13,7 @@ import static dev.cairn.it.posix.Posix.SELF;
 import static dev.cairn.it.stress.Answers.ok;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.it.Trickle;
 import dev.cairn.it.stress.Run.Target;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -105,6 +106,7 @@ final class FaultSteps {
         CopySteps.makeWhole(run);
         var target = run.target(run.anyNode(), run.anyChangeableFile().name());
         ReadSteps.compare(run, target);
+        Trickle.spendEarlyCommits(target.path().getParent());
         try (var file = Descriptor.open(target.path(), O_WRONLY)) {
             smallWrite(run, target, file);
             int node = run.anyNode();

@@ -48,6 +48,7 @@ final class Commits {
     private final GroupCommit groupCommit = new GroupCommit();
     private final Quarantine quarantine = new Quarantine();
     private final ShareLocality locality;
+    private final EarlyCommits early;
     /// The open transaction's commit waits for others to ask for it.
     private boolean waitingForOthers;
     private List<Extent> runSpace;
@@ -73,6 +74,12 @@ final class Commits {
         this.manifests = manifests;
         locality = new ShareLocality(settings.nodeId(), effects.nowNanos);
         intervalBeganNanos = effects.nowNanos;
+        early = new EarlyCommits(settings.commitInterval(), effects.nowNanos);
+    }
+
+    /// A change has been made, or is under way.
+    void busy() {
+        early.busy(effects.nowNanos);
     }
 
     void tick() {
@@ -82,6 +89,7 @@ final class Commits {
         effects.tell(new AllocatorEvent.Tick(transactions.share.level(), due && !transactions.open.dirty() && transactions.frozen == null));
         if (due && (transactions.open.dirty() || transactions.share.hasSurplus())) soon();
         else if (transactions.frozen == null && endsQuarantine()) soon();
+        else if (transactions.open.dirty() && transactions.mayFreeze() && early.tryTake(effects.nowNanos)) soon();
         else if (settings.chunkIo().chunks().look(map -> locality.check(transactions.share, map, effects.nowNanos))) soon();
     }
 

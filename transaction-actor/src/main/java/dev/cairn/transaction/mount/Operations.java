@@ -322,11 +322,17 @@ final class Operations {
 
     // After an operation that changed something.
     private void grown() {
+        commits.busy();
         // A commit that is on its way brings a refill.
         if (transactions.settling != null) return;
         if (transactions.wantsCommit()) commits.soon();
         var share = transactions.share;
         if (transactions.frozen == null && share.runsLow()) effects.tell(new AllocatorEvent.RunningLow(share.level()));
+    }
+
+    /// Whether a change has begun and not ended. A writer that waits for a slow disk or a lock has not fallen idle.
+    boolean isChanging() {
+        return transactions.hasUnfinishedWrites() || waits.hasAny(operation -> operation.hold() != Operation.Hold.READ);
     }
 
     /// Resumes writers when blocks have arrived, or when no agent frees any after all.

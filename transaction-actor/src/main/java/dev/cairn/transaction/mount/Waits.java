@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.function.Predicate;
 
 /// The operations that wait, by what they wait for. Every operation between two attempts is in here, so that nothing waits
 /// without a name.
@@ -54,6 +55,10 @@ final class Waits {
     List<Parked> lacking(Prerequisites.Kind kind) {
         var waiters = parked.get(kind.shownAs);
         return waiters.isEmpty() ? List.of() : waiters.stream().filter(waiter -> waiter.lacking.kind == kind).toList();
+    }
+
+    boolean hasAny(Predicate<Operation> which) {
+        return parked.values().stream().flatMap(LinkedHashSet::stream).map(Parked::operation).anyMatch(which);
     }
 
     /// Nobody waits any more; what they waited for finds them gone.

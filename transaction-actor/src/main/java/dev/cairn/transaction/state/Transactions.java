@@ -190,6 +190,11 @@ public final class Transactions {
         return settling != null ? settling : frozen != null ? frozen : open;
     }
 
+    /// Whether a write is between its plan and its finish.
+    public boolean hasUnfinishedWrites() {
+        return setAside.get() > 0;
+    }
+
     public boolean mayFreeze() {
         return frozen == null && settling == null && nextSeq != 0;
     }

@@ -24,6 +24,7 @@ import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.VolumeGrew;
 import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.replication.map.ChunkMap;
+import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
@@ -289,6 +290,38 @@ class MountCoreTest {
         assertThat(on(answer(commit, ServerReply.newBuilder().setCommitted(LogCommitted.newBuilder().setNextSeq(12)))))
                 .noneMatch(MountEffect.WriteCommit.class::isInstance);
         assertThat(answers).containsExactly("chmod", "fsync null");
+    }
+
+    private boolean commitsAtTickAfter(Duration pause) {
+        nowNanos += pause.toNanos();
+        var effects = on(new MountEvent.Tick());
+        for (var effect : effects) {
+            if (effect instanceof MountEffect.Send(var request) && request.hasRenewLease()) {
+                on(answer(request, ServerReply.newBuilder().setLeaseRenewed(LeaseRenewed.newBuilder().setLeaseMillis(3_600_000))));
+            }
+        }
+        return effects.stream().anyMatch(MountEffect.WriteCommit.class::isInstance);
+    }
+
+    /// With an interval of an hour, a mount is idle after 144 s.
+    @Test
+    void a_mount_commits_when_its_changes_have_ended_although_programs_go_on_reading() {
+        var space = SpaceGrant.newBuilder().setReport(FULL).addMetadata(Extent.newBuilder().setStart(100).setCount(1000));
+        var grew = ServerMessage.newBuilder().setRid(RID).setTerm(1).setVolumeGrew(VolumeGrew.getDefaultInstance()).build();
+        on(answer(sentOn(new MountEvent.Heard(grew)), ServerReply.newBuilder().setRefilled(space)));
+        var pause = Duration.ofSeconds(100);
+        assertThat(commitsAtTickAfter(pause)).isFalse();
+        var pins = new ArrayList<DataPin>();
+        grant(sentOn(operation("write", Operation.Hold.MODIFY, false, tx -> {
+            tx.lockInode(1, LockMode.WRITE);
+            tx.put(new Key((byte) 1, 1, (byte) 1, 0, 0), new byte[1]);
+            pins.add(tx.pinData(1));
+        })));
+        assertThat(commitsAtTickAfter(pause.multipliedBy(2))).as("a write is under way").isFalse();
+        pins.forEach(DataPin::release);
+        assertThat(commitsAtTickAfter(pause)).isFalse();
+        on(read("read", false, _ -> {}));
+        assertThat(commitsAtTickAfter(pause)).isTrue();
     }
 
     @Test
