@@ -68,10 +68,14 @@ final class TwoMounts implements AutoCloseable {
 
     /// @param exclusive the mount caches as if it had the volume for itself
     Side mount(Path at, boolean exclusive) throws Exception {
+        return mount(at, exclusive, Transport.DEV_FUSE);
+    }
+
+    Side mount(Path at, boolean exclusive, Transport transport) throws Exception {
         var side = new Side(at);
         side.client = volume.mount(side);
         side.registered.get(60, TimeUnit.SECONDS);
-        side.session = FuseSession.start(new FuseSession.Settings(at, MountOptions.of("two-mounts"), Transport.DEV_FUSE, CpuLatency.OFF,
+        side.session = FuseSession.start(new FuseSession.Settings(at, MountOptions.of("two-mounts"), transport, CpuLatency.OFF,
                 fsid, () -> side.client.status().rid(), new FuseSession.Locks(side, side.client::leaseEndNanos, exclusive)),
                 side.client, side.meters, _ -> {});
         return side;

@@ -27,6 +27,7 @@ public final class FileHandles {
         private long failedEnd = Long.MAX_VALUE;
         private long failedAtNanos;
         private Errno writeBackError;
+        private volatile boolean flushed;
 
         /// @param flags    of open(2)
         /// @param openedAs the FOPEN_ flags of the reply
@@ -94,6 +95,18 @@ public final class FileHandles {
         OpenFile file = files.remove(handle);
         if (file != null) users.add(file.ino, -1);
         if (file != null && file.accessMode != FuseProtocol.O_WRONLY) known.addReaders(file.ino, -1);
+    }
+
+    /// One of the handle's descriptors is being closed.
+    public void flushed(long handle) {
+        OpenFile file = files.get(handle);
+        if (file != null) file.flushed = true;
+    }
+
+    /// Whether the handle's RELEASE may be on its way. close(2) waits for its FLUSH, so a handle that has had none is open.
+    public boolean mayBeClosed(long handle) {
+        OpenFile file = files.get(handle);
+        return file == null || file.flushed;
     }
 
     public void directoryOpened(long handle, long ino) {
@@ -188,6 +201,7 @@ public final class FileHandles {
             var file = new OpenFile(was.getIno(), was.getGeneration(), was.getAccessMode(),
                     was.getDirectIo() ? FuseProtocol.FOPEN_DIRECT_IO : 0);
             if (was.getWriteBackErrno() != 0) file.writeBackFailed(Errno.of(was.getWriteBackErrno()));
+            file.flushed = true;
             opened(was.getHandle(), file);
         }
     }

@@ -17,6 +17,8 @@ import dev.cairn.fuse.cache.Reclaimer;
 import dev.cairn.fuse.cache.RefusedPages;
 import dev.cairn.fuse.cache.StalePages;
 import dev.cairn.fuse.transport.BackgroundLimit;
+import dev.cairn.fuse.transport.Backlog;
+import dev.cairn.fuse.transport.ConnectionFiles;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.DeviceReaders;
 import dev.cairn.fuse.transport.KernelCache;
@@ -95,7 +97,10 @@ public final class Calls implements RequestHandler {
     final RefusedPages refusedPages;
     final KernelSizes kernelSizes;
     public final FailedWriteBacks failedWriteBacks;
+    private final ConnectionFiles connectionFiles;
     final BackgroundLimit backgroundLimit;
+    private final Backlog backlog;
+    public final PendingReleases pendingReleases;
     final KillWatch kills;
     public final Reclaimer reclaimer;
     final RecallFiles recallFiles;
@@ -135,12 +140,15 @@ public final class Calls implements RequestHandler {
         checksumErrors = Counter.builder("cairn.data.checksum.errors").description("Requests that met a wrong checksum").register(registry);
         metrics = new FuseMetrics(registry, settings.mount(), known, settings.transport());
         if (cpuLatency != null) metrics.promptFor(cpuLatency);
-        kills = new KillWatch(submitter);
+        connectionFiles = new ConnectionFiles(settings.device());
+        backlog = new Backlog(connectionFiles::unanswered);
+        pendingReleases = new PendingReleases(lockOwners, handles, backlog);
+        kills = new KillWatch(submitter, backlog);
         stalePages = new StalePages(kernelCache::contentsChanged);
         refusedPages = new RefusedPages(kernelCache);
         kernelSizes = new KernelSizes(settings.mount(), settings.device());
         failedWriteBacks = new FailedWriteBacks(settings.mount(), client);
-        backgroundLimit = new BackgroundLimit(settings.mount(), settings.device());
+        backgroundLimit = new BackgroundLimit(settings.mount(), connectionFiles);
         reclaimer = new Reclaimer(client, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
         recallFiles = new RecallFiles(client, reclaimer::delete);
         losses = new Losses(settings.mount(), handles, lockOwners, registry);
@@ -155,6 +163,11 @@ public final class Calls implements RequestHandler {
     @Override
     public Exchange request(ReplyLine line) {
         return new Request(this, line);
+    }
+
+    @Override
+    public Backlog backlog() {
+        return backlog;
     }
 
     /// How many requests have come since the mount began.
@@ -253,7 +266,7 @@ public final class Calls implements RequestHandler {
         if (!reclaimer.awaitIdle(timeout)) log.info("{}: deleted files are still being freed; the next mount continues that", settings.mount());
         reclaimer.stop();
         if (answered) reclaimer.awaitIdle(timeout);
-        backgroundLimit.close();
+        connectionFiles.close();
         return answered & kills.stop(timeout) & stalePages.stop(timeout) & refusedPages.stop(timeout) & coherence.stop(timeout);
     }
 

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.Worker;
+import dev.cairn.fuse.transport.Backlog;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.MountEvent;
@@ -71,9 +72,11 @@ final class KillWatch {
     private final Set<Watched> requests = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
     private boolean paused;
     private final Submitter submitter;
+    private final Backlog backlog;
     private final Worker worker = new Worker("fuse-kills", INTERVAL, this::look);
 
-    KillWatch(Submitter submitter) {
+    KillWatch(Submitter submitter, Backlog backlog) {
+        this.backlog = backlog;
         this.submitter = submitter;
         worker.start();
     }
@@ -98,6 +101,7 @@ final class KillWatch {
                 try {
                     // First: once answered, the program closes its files, and its unlock must follow the lock that it waited for.
                     submitter.submit(new MountEvent.Cancel(unique));
+                    backlog.endWait(unique);
                     request.line.failEarly(unique, Errno.EINTR);
                 } catch (RuntimeException e) {
                     log.error("the request of killed process {} could not be ended", request.pid, e);

@@ -41,6 +41,11 @@ final class LockOwners {
                 .filter(use -> use.span.getFirst() <= lock.getLast() && lock.getFirst() <= use.span.getLast()).map(Use::handle).toList();
     }
 
+    /// The handles through which any lock on the file may have been taken.
+    List<Long> handles(long ino) {
+        return files.getOrDefault(ino, List.of()).stream().map(Use::handle).toList();
+    }
+
     /// A process closes a descriptor. Returns the ranges to unlock.
     List<FileLock> flushed(long ino, long owner) {
         var uses = files.get(ino);

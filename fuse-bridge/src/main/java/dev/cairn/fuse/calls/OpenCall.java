@@ -115,6 +115,7 @@ final class OpenCall implements Call {
         request.buffer.need(CLOSE_BYTES);
         Calls calls = request.calls;
         long handle = request.buffer.argU64(CLOSE_HANDLE);
+        calls.handles.flushed(handle);
         Call unlock = calls.has(POSIX_LOCKS) ? LockCall.flush(request) : () -> {};
         return () -> {
             unlock.serve();

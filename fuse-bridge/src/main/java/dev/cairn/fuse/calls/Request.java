@@ -64,6 +64,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     private long awaitedIno;
     /// It has one of [Calls#waitingReaders].
     private boolean keepsReader;
+    /// The backlog has heard that it waits.
+    private boolean waits;
     private Call call;
     /// Not null: operations look at this snapshot instead of the live volume.
     private ReadTx snapshot;
@@ -131,6 +133,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
 
     private boolean handOver() {
         onReader = false;
+        beginWait();
         if (call instanceof CopyCall || buffer.opcode() == IOCTL) original = buffer.copy();
         awaitedIno = buffer.kernelNode();
         calls.handles.users.add(awaitedIno, 1);
@@ -148,6 +151,13 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         }
     }
 
+    private void beginWait() {
+        if (waits || isOneWay(buffer.opcode())) return;
+        waits = true;
+        calls.backlog().beginWait(buffer.unique());
+        if (watched.isCancelled()) calls.backlog().endWait(buffer.unique());
+    }
+
     /// @return false when another thread will answer
     private boolean serveAndAnswer() {
         if (error == null) error = serve();
@@ -159,6 +169,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
             answer();
             return true;
         }
+        beginWait();
         calls.replying(awaited.thenRun(() -> {
             answer();
             line.ended(this);
@@ -192,6 +203,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         if (error == Errno.EIO) lossCheck.failing();
         long changed = call == null ? 0 : call.changes();
         if (privilegesTaken && changed != 0) calls.kernelCache.attributesChanged(changed);
+        if (waits) calls.backlog().endWait(buffer.unique());
+        waits = false;
         if (!isOneWay(buffer.opcode())) send();
         if (!onReader) {
             calls.handles.users.touch(awaitedIno);
@@ -301,6 +314,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     void mayWaitForDevice() {
         if (onReader && !keepsReader) keepsReader = calls.waitingReaders.tryAcquire();
         if (!keepsReader) mayWait();
+        beginWait();
     }
 
     private void freeReader() {

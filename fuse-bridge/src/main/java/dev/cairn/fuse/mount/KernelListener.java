@@ -54,6 +54,12 @@ public abstract class KernelListener implements MountListener {
     }
 
     @Override
+    public final void awaitReleases(long ino, Runnable then) {
+        if (calls == null) then.run();
+        else calls.pendingReleases.await(ino, then);
+    }
+
+    @Override
     public final void grew(long ino, long size, Consumer<long[]> then) {
         if (kernel == null) then.accept(NONE);
         else kernel.grew(ino, size, then);

@@ -59,7 +59,11 @@ public final class DeviceReaders implements ReplyLine {
     }
 
     public void start(int readers) {
-        for (int i = 0; i < readers; i++) Threads.start("cairn-fuse-reader-" + i, this::read);
+        for (int i = 0; i < readers; i++) {
+            // The readers share one queue, so a backlog wakes them all. Beside rings they get nothing that the kernel counts.
+            Runnable endRound = besideRings ? () -> {} : handler.backlog().addReader(() -> {})::endRound;
+            Threads.start("cairn-fuse-reader-" + i, () -> read(endRound));
+        }
     }
 
     /// Stops the readers between two requests. [#resume] has to follow, also after `false`.
@@ -109,16 +113,16 @@ public final class DeviceReaders implements ReplyLine {
         }
     }
 
-    private void read() {
+    private void read(Runnable endRound) {
         int errno = Libc.EINVAL;
         try {
-            errno = readUntilTheEnd();
+            errno = readUntilTheEnd(endRound);
         } finally {
             onEnd.accept(errno);
         }
     }
 
-    private int readUntilTheEnd() {
+    private int readUntilTheEnd(Runnable endRound) {
         var request = take();
         int thread = ProcessCalls.threadId();
         reading.add(thread);
@@ -144,6 +148,7 @@ public final class DeviceReaders implements ReplyLine {
                 log.error("{}: a request was lost by a bug; its caller waits until it is interrupted", mount, e);
                 request = take();
             }
+            endRound.run();
         }
     }
 

@@ -3,10 +3,12 @@ package dev.cairn.fuse.transport;
 import dev.cairn.fuse.wire.RequestBuffer;
 
 /// Serves what the kernel asks; the transports bring it there and take the replies back.
-@FunctionalInterface
 public interface RequestHandler {
     /// A place for one request at a time, used again and again for those that come by this line.
     Exchange request(ReplyLine line);
+
+    /// Hears of the readers' progress.
+    Backlog backlog();
 
     interface Exchange {
         /// Where the transport puts a request before it calls [#begin].

@@ -47,6 +47,9 @@ final class RingThread implements Runnable {
     private final List<RingEntry> entries = new ArrayList<>();
     /// Entries that the kernel has, or will have again.
     private int alive;
+    /// Entries whose requests are being served.
+    private int taken;
+    private Backlog.Reader progress;
     private boolean broken, lost, ending;
     /// Entries answered on other threads, the latest first.
     private final AtomicReference<RingEntry> answered = new AtomicReference<>();
@@ -74,9 +77,14 @@ final class RingThread implements Runnable {
         if (first == null && sleeping) RingCalls.count(wakeUp);
     }
 
+    private synchronized void wake() {
+        if (wakeUp >= 0) RingCalls.count(wakeUp);
+    }
+
     /// Gives everything back, once the thread has ended and nobody can call [#answered] any more.
-    void close() {
+    synchronized void close() {
         Libc.close(wakeUp);
+        wakeUp = -1;
         if (alive > 0 || lost || wakeUpArmed) return;      // the kernel, or somebody of ours, may still write to it
         entries.forEach(RingEntry::close);
         arena.close();
@@ -131,6 +139,7 @@ final class RingThread implements Runnable {
     }
 
     private void register() {
+        progress = serves.handler().backlog().addReader(this::wake);
         ring.hold(serves.fd(), wakeUp);
         for (int queue : queues)
             for (int i = 0; i < depth; i++) {
@@ -169,6 +178,7 @@ final class RingThread implements Runnable {
     }
 
     private void commit(RingEntry entry) {
+        taken--;
         long at = command(RING_COMMIT_AND_FETCH, entry.index);
         ring.submissions().set(U64, at + SQE_CMD + RING_COMMAND_COMMIT_ID, entry.commitId());
     }
@@ -218,6 +228,8 @@ final class RingThread implements Runnable {
         if (ring.userData() == WAKE_UP) {
             wakeUpArmed = false;
             if (!ending) armWakeUp();
+            // The kernel keeps no request back while the queue has a free entry.
+            if (taken < entries.size()) progress.endRound();
             return;
         }
         var entry = entries.get((int) ring.userData());
@@ -226,7 +238,9 @@ final class RingThread implements Runnable {
             return;
         }
         try {
+            taken++;
             if (entry.begin()) commit(entry);
+            progress.endRound();
         } catch (RuntimeException e) {
             // Whose the entry is now cannot be told: it is not used again, and its memory is kept.
             log.error("{}: a request was lost by a bug; its caller waits until it is interrupted", serves.mount(), e);

@@ -16,10 +16,10 @@ class LockTest extends PosixTest {
         refused(EAGAIN, root.flock(c, LOCK_EX | LOCK_NB));
         ok(root.flock(a, LOCK_UN));
         closed(b);
-        okAfterClose(() -> root.flock(c, LOCK_EX | LOCK_NB));
+        ok(root.flock(c, LOCK_EX | LOCK_NB));
         refused(EAGAIN, root.flock(a, LOCK_SH | LOCK_NB));
         closed(c);
-        okAfterClose(() -> root.flock(a, LOCK_EX | LOCK_NB));
+        ok(root.flock(a, LOCK_EX | LOCK_NB));
     }
 
     @Test
@@ -44,7 +44,7 @@ class LockTest extends PosixTest {
         int a = opened(file, O_RDWR), b = opened(file, O_RDWR);
         ok(root.lock(a, F_OFD_SETLK, F_WRLCK, 0, 0));
         closed(a);
-        okAfterClose(() -> root.lock(b, F_OFD_SETLK, F_WRLCK, 0, 0));
+        ok(root.lock(b, F_OFD_SETLK, F_WRLCK, 0, 0));
     }
 
     @Test

@@ -7,8 +7,6 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongSupplier;
-import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeEach;
@@ -64,13 +62,6 @@ abstract class PosixTest {
     static int ok(long result) {
         assertThat(result).as("the call ended with %s", answer(result)).isNotNegative();
         return (int) result;
-    }
-
-    /// A lock is taken that a closed file had. Where the server keeps the locks, close(2) does not wait for their end:
-    /// docs/reference/posix.md.
-    static void okAfterClose(LongSupplier attempt) {
-        ok(VolumeUnderTest.ownsDisks()
-                ? Awaitility.await().pollInSameThread().until(attempt::getAsLong, result -> result != -EAGAIN) : attempt.getAsLong());
     }
 
     /// The call failed in just this way.

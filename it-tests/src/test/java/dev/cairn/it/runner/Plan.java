@@ -186,7 +186,8 @@ final class Plan {
                         && type.isOneOf("AllocateTest", "DifferentialTest", "DirectIoTest", "LengthTest", "MapTest", "OpenTest"),
                         "-Dcairn.posix.parity=true"),
                 pass("older-kernel", Kind.ORDINARY, classes, type -> type.isOneOf("CoherenceTest", "SharedViewsTest", "OfflineTest",
-                        "RefusedWritesTest", "RemoteTruncateTest", "MappedTruncateTest", "LossTest"), "-Dcairn.kernel=6.1"));
+                        "RefusedWritesTest", "RemoteTruncateTest", "MappedTruncateTest", "LossTest", "ClosedLockTest"),
+                        "-Dcairn.kernel=6.1"));
     }
 
     private static Job pass(String name, Kind kind, List<TestClass> classes, Predicate<TestClass> wanted, String... properties) {

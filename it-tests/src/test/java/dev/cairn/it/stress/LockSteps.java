@@ -38,8 +38,6 @@ final class LockSteps {
             if (!conflict) Arrays.fill(types[owner], from, to, type);
         }
         for (var owner : owners) {
-            // close(2) does not wait for the end of these locks.
-            ok("unlock", SELF.lock(owner.fd(), F_OFD_SETLK, F_UNLCK, 0, 0));
             owner.close();
         }
     }

@@ -2,6 +2,7 @@ package dev.cairn.transaction.mount;
 
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer;
+import dev.cairn.proto.LockCheck;
 import dev.cairn.proto.LockDelegation;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.ServerReply;
@@ -9,13 +10,19 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.StopWaiting;
 import dev.cairn.transaction.FileLocks;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.SequencedSet;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
+import java.util.stream.LongStream;
 
 /// The fcntl(2) and flock(2) locks of a mount's programs. The server decides, unless it has delegated the file to this mount. Then a
 /// request without a conflict needs no message. Every other one goes to the server, which first recalls the delegation.
@@ -25,6 +32,14 @@ final class FileLockClient {
     /// One message returns all locks of a file.
     private static final int LOCKS_MAX = 256;
     private static final int DELEGATIONS_MAX = 64;
+
+    /// Nodes before version 0.8 refuse a lock without a [LockCheck], also if its file has just been closed. So such a request is
+    /// repeated, with pauses that double, for a quarter of a second in all.
+    private static final Duration FIRST_PAUSE = Duration.ofMillis(1);
+    private static final Duration LAST_PAUSE = Duration.ofMillis(128);
+
+    /// A program's request in such a pause.
+    private record Paused(long waiter, Consumer<FileLockAnswer> then) {}
 
     private record Delegation(long requestNr, long usedNanos) {}
 
@@ -36,6 +51,11 @@ final class FileLockClient {
     private final Map<Long, Delegation> delegations = new TreeMap<>();
     /// The files that were locked last. A program that locks a file only once gains nothing from a delegation.
     private final SequencedSet<Long> lockedBefore = new LinkedHashSet<>();
+    private final List<Paused> paused = new ArrayList<>();
+    /// The checks that wait for the kernel.
+    private final Set<LockCheck> begunChecks = new HashSet<>();
+    /// The checks that wait until the server has answered the unlocks up to this request's number.
+    private final Map<LockCheck, Long> endingChecks = new LinkedHashMap<>();
 
     FileLockClient(long rid, Effects effects, ServerSession session) {
         this.rid = rid;
@@ -49,7 +69,7 @@ final class FileLockClient {
 
     /// @param then gets null if the mount ends first
     void ask(LockFile request, boolean leaseHolds, Consumer<FileLockAnswer> then) {
-        var lock = request.getLock().toBuilder().setRid(rid).build();
+        var lock = request.getLock().toBuilder().setRid(rid).setCheckable(true).build();
         long ino = lock.getIno();
         boolean isOnly = session.find(other -> other.hasLockFile() && other.getLockFile().getLock().getIno() == ino).isEmpty();
         var delegation = delegations.get(ino);
@@ -64,15 +84,62 @@ final class FileLockClient {
         if (lockedBefore.size() > DELEGATIONS_MAX) {
             lockedBefore.removeFirst();
         }
-        session.await(ServerRequest.newBuilder().setLockFile(request.toBuilder().setWantsDelegation(wants)), reply -> {
+        send(request.toBuilder().setLock(lock).setWantsDelegation(wants).build(), FIRST_PAUSE, then);
+    }
+
+    private void send(LockFile request, Duration pause, Consumer<FileLockAnswer> then) {
+        var lock = request.getLock();
+        session.await(ServerRequest.newBuilder().setLockFile(request), reply -> {
+            if (reply != null && reply.getFileLock().getOutcome() == FileLockAnswer.Outcome.HELD && !reply.getFileLock().getChecked()
+                    && pause.compareTo(LAST_PAUSE) <= 0) {
+                repeatAfter(pause, request, then);
+                return;
+            }
             if (reply != null && reply.getFileLock().getOutcome() == FileLockAnswer.Outcome.DONE) {
                 apply(request.getKind(), lock);
                 if (reply.getFileLock().getDelegated()) {
-                    delegations.put(ino, new Delegation(reply.getRequestNr(), effects.nowNanos));
+                    delegations.put(lock.getIno(), new Delegation(reply.getRequestNr(), effects.nowNanos));
                 }
             }
+            answerChecks();
             then.accept(reply == null ? null : reply.getFileLock());
         });
+    }
+
+    private void repeatAfter(Duration pause, LockFile request, Consumer<FileLockAnswer> then) {
+        var one = new Paused(request.getWaiter(), then);
+        paused.add(one);
+        effects.after(pause, () -> {
+            if (paused.remove(one)) {
+                send(request.toBuilder().setWantsDelegation(false).build(), pause.multipliedBy(2), then);
+            }
+        });
+    }
+
+    /// @param awaitReleases see [MountListener#awaitReleases]
+    void check(LockCheck check, BiConsumer<Long, Runnable> awaitReleases) {
+        if (!endingChecks.containsKey(check) && begunChecks.add(check)) {
+            awaitReleases.accept(check.getIno(), () -> effects.later(() -> {
+                begunChecks.remove(check);
+                endingChecks.put(check, unansweredUnlocks(check.getIno()).max().orElse(0));
+                answerChecks();
+            }));
+        }
+    }
+
+    /// An answer that followed the unlocks at once would overtake one that is lost and repeated.
+    private void answerChecks() {
+        for (var check : List.copyOf(endingChecks.keySet())) {
+            if (unansweredUnlocks(check.getIno()).noneMatch(nr -> nr <= endingChecks.get(check))) {
+                endingChecks.remove(check);
+                session.send(ServerRequest.newBuilder().setLockFile(LockFile.newBuilder().setKind(LockFile.Kind.UNLOCK).setChecked(check)));
+            }
+        }
+    }
+
+    private LongStream unansweredUnlocks(long ino) {
+        return session.unanswered(request -> request.getLockFile().getKind() == LockFile.Kind.UNLOCK
+                && request.getLockFile().getLock().getIno() == ino).stream().mapToLong(asked -> asked.request.getRequestNr());
     }
 
     private void apply(LockFile.Kind kind, FileLock lock) {
@@ -116,6 +183,10 @@ final class FileLockClient {
 
     /// The request is not repeated: a repeat could overtake the unlock with which the program's file is closed.
     void cancel(long waiter) {
+        paused.stream().filter(one -> one.waiter == waiter).findFirst().ifPresent(one -> {
+            paused.remove(one);
+            one.then.accept(FileLockAnswer.newBuilder().setOutcome(FileLockAnswer.Outcome.STOPPED).build());
+        });
         session.find(request -> request.hasLockFile() && request.getLockFile().getWaiter() == waiter
                 && request.getLockFile().getKind() != LockFile.Kind.UNLOCK).ifPresent(request -> {
                     stopWaiting(waiter);

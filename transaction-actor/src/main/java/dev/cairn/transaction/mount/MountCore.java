@@ -229,6 +229,7 @@ public final class MountCore {
             }
             case ASK_IN_USE -> openFiles.answer(message.getAskInUse());
             case RECALL_DELEGATION -> programLocks.giveBack(message.getRecallDelegation().getIno(), message.getRecallDelegation().getRequestNr());
+            case CHECK_LOCKS -> programLocks.check(message.getCheckLocks(), settings.listener()::awaitReleases);
             case REAP_ORPHANS -> settings.listener().reapOrphans();
             case MAP_DELTA -> {}        // followed above
             case SERVER_BEGAN -> {}     // the mount has registered again, above

@@ -29,6 +29,13 @@ public interface MountListener {
         return false;
     }
 
+    /// A lock on this file is in another program's way. It may belong to a file that is closed already.
+    ///
+    /// @param then to be run, on any thread, when the unlocks for all earlier closes have been submitted
+    default void awaitReleases(long ino, Runnable then) {
+        then.run();
+    }
+
     /// Another mount has made a file at least `size` bytes long.
     ///
     /// @param then gets the files of its inode group that are open for reading here, on any thread, once the kernel has the size

@@ -3,6 +3,7 @@ package dev.cairn.quorum.server.core;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.FileLockAnswer.Outcome;
+import dev.cairn.proto.LockCheck;
 import dev.cairn.proto.LockDelegation;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.ServerReply;
@@ -13,23 +14,30 @@ import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /// Locks that programs take on files, with fcntl(2) and flock(2), between the mounts of a volume. Soft state: mounts bring theirs to a
 /// new server, and who waits asks again.
 final class FileLockDesk {
-    private record Waiter(long rid, long requestNr, long number, FileLock wanted) {}
+    private record Waiter(long rid, long requestNr, long number, FileLock wanted) {
+        LockCheck check() {
+            return LockCheck.newBuilder().setIno(wanted.getIno()).setRid(rid).setRequestNr(requestNr).build();
+        }
+    }
 
     private final FileLocks held = new FileLocks();
     private final LockDelegations delegations = new LockDelegations();
+    private final LockChecks checks = new LockChecks();
     /// In the order in which they came.
     private final List<Waiter> waiters = new ArrayList<>();
 
     /// Mounts whose locks have made another mount's attempt fail since they were last heard.
     private final Set<Long> contested = new HashSet<>();
-    /// Requests of any kind that wait for the end of a parking or of a delegation, in the order in which they came.
+    /// Requests of any kind that wait for the end of a parking, a delegation or a check, in the order in which they came.
     private final Map<Waiter, LockFile> deferred = new LinkedHashMap<>();
     private final Predicate<FileLock> reserved;
 
@@ -62,6 +70,8 @@ final class FileLockDesk {
     void ask(DecisionDraft draft, long rid, long requestNr, LockFile request) {
         var wanted = request.getLock().toBuilder().setRid(rid).build();
         long ino = wanted.getIno();
+        var asker = new Waiter(rid, requestNr, request.getWaiter(), wanted);
+        if (request.hasChecked()) checks.answered(rid, request.getChecked());
         boolean mayDelegate = delegations.isLatest(rid, requestNr) && request.getWantsDelegation();
         if (request.hasReturned()) takeBack(draft, rid, request.getReturned());
         if (delegations.wasGrantedBy(ino, rid, requestNr)) {
@@ -70,25 +80,29 @@ final class FileLockDesk {
         }
         // Only the holder of a delegation has anything to unlock.
         if (request.getKind() == LockFile.Kind.UNLOCK ? delegations.isHeldBy(ino, rid) : delegations.isDelegated(ino)) {
-            deferred.put(new Waiter(rid, requestNr, request.getWaiter(), wanted), request);
+            deferred.put(asker, request);
             delegations.recall(draft, ino);
             return;
         }
         if (request.getKind() == LockFile.Kind.UNLOCK) {
             held.unlock(wanted);
             answer(draft, rid, requestNr, Outcome.DONE);
-            serve(draft);
+            askAgain(draft);
             return;
         }
         if (waiters.stream().anyMatch(waiter -> waiter.rid == rid && waiter.requestNr == requestNr)) return;
         if (reserved.test(wanted)) {
-            deferred.put(new Waiter(rid, requestNr, request.getWaiter(), wanted), request);
+            // The successor gets the locks, and the closes of the pause.
+            checks.end(asker.check());
+            deferred.put(asker, request);
             return;
         }
         if (mayDelegate && request.getKind() != LockFile.Kind.TEST && isUnused(ino) && delegations.grant(ino, rid, requestNr)) {
             answerDelegated(draft, rid, requestNr);
             return;
         }
+        // A repeat must not be answered a second time.
+        deferred.remove(asker);
         var inTheWay = held.inTheWay(wanted);
         switch (request.getKind()) {
             case TEST, TRY, WAIT -> {
@@ -97,15 +111,26 @@ final class FileLockDesk {
                     answer(draft, rid, requestNr, Outcome.DONE);
                     // What it had there before may have been stronger.
                     serve(draft);
-                } else if (request.getKind() != LockFile.Kind.WAIT) {
-                    contested.addAll(others(inTheWay, rid));
-                    draft.reply(rid, requestNr, ServerReply.newBuilder().setFileLock(
-                            FileLockAnswer.newBuilder().setOutcome(Outcome.HELD).setHolder(inTheWay.getFirst())));
-                } else if (!wanted.getFlock() && waitsFor(inTheWay, wanted, new ArrayList<>())) answer(draft, rid, requestNr, Outcome.DEADLOCK);
-                else waiters.add(new Waiter(rid, requestNr, request.getWaiter(), wanted));
+                } else if (request.getKind() != LockFile.Kind.WAIT) refuse(draft, asker, request, inTheWay);
+                else if (!wanted.getFlock() && waitsFor(inTheWay, wanted, new ArrayList<>())) answer(draft, rid, requestNr, Outcome.DEADLOCK);
+                else waiters.add(asker);
             }
             case UNLOCK, UNRECOGNIZED -> {}
         }
+    }
+
+    /// Or defers the request until a holder has been checked.
+    private void refuse(DecisionDraft draft, Waiter asker, LockFile request, List<FileLock> inTheWay) {
+        contested.addAll(others(inTheWay, asker.rid));
+        var checkable = inTheWay.stream().filter(FileLock::getCheckable).toList();
+        var holder = checkable.isEmpty() ? Optional.of(inTheWay.getFirst()) : checks.confirmedHolder(draft, asker.check(), checkable);
+        if (holder.isEmpty()) {
+            deferred.put(asker, request);
+            return;
+        }
+        checks.end(asker.check());
+        draft.reply(asker.rid, asker.requestNr, ServerReply.newBuilder().setFileLock(
+                FileLockAnswer.newBuilder().setOutcome(Outcome.HELD).setHolder(holder.get()).setChecked(!checkable.isEmpty())));
     }
 
     private boolean isUnused(long ino) {
@@ -125,13 +150,14 @@ final class FileLockDesk {
 
     void push(DecisionDraft draft) {
         delegations.push(draft);
+        if (checks.push(draft, deferred.keySet().stream().map(Waiter::check).collect(Collectors.toSet()))) askAgain(draft);
     }
 
     boolean waitsForParking() {
         return Stream.concat(waiters.stream(), deferred.keySet().stream()).map(Waiter::wanted).anyMatch(reserved);
     }
 
-    /// A parking or a delegation has ended.
+    /// A lock, a parking, a delegation or a check has ended.
     void askAgain(DecisionDraft draft) {
         serve(draft);
         var again = new LinkedHashMap<>(deferred);
@@ -157,6 +183,7 @@ final class FileLockDesk {
         waiters.removeIf(waiter -> waiter.rid == rid);
         deferred.keySet().removeIf(waiter -> waiter.rid == rid);
         delegations.drop(rid);
+        checks.drop(rid);
         askAgain(draft);
     }
 
