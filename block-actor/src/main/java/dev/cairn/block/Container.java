@@ -1,11 +1,13 @@
 package dev.cairn.block;
 
 import dev.cairn.linux.MountTable;
+import dev.cairn.linux.ProcFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
 /// A container of Cairn's own image, as its mounts describe it.
@@ -18,6 +20,14 @@ public record Container(MountTable mounts) {
 
     public static Optional<Container> current() {
         return "1".equals(System.getenv(VARIABLE)) ? Optional.of(new Container(MountTable.read())) : Optional.empty();
+    }
+
+    /// The directory in /proc of the engine's process that has started this container. Only `--pid host` shows it.
+    public static Optional<Path> engine() {
+        var own = ProcFiles.link(Path.of("/proc/self/ns/mnt"));
+        return Stream.iterate(ProcessHandle.current().parent(), Optional::isPresent, process -> process.flatMap(ProcessHandle::parent))
+                .flatMap(Optional::stream).map(process -> Path.of("/proc", Long.toString(process.pid())))
+                .filter(process -> !ProcFiles.link(process.resolve("ns/mnt")).equals(own)).findFirst();
     }
 
     /// Names the storage of a file or directory, if that storage ends with the container. The path need not exist yet.

@@ -48,10 +48,12 @@ public final class ChildProcess {
         }
     }
 
+    private final int pid;
     private final Optional<ProcessHandle> process;
     private final CompletableFuture<OptionalInt> exit;
 
     private ChildProcess(int pid) {
+        this.pid = pid;
         process = ProcessHandle.of(pid);
         // Another thread waits, because no signal ends a program that hangs on a disk.
         exit = CompletableFuture.supplyAsync(() -> OptionalInt.of(MountCalls.waitFor(pid)),
@@ -115,6 +117,10 @@ public final class ChildProcess {
             throw new IOException("cannot run %s: %s".formatted(program, Libc.reason(-pid)));
         }
         return new ChildProcess(pid);
+    }
+
+    public int pid() {
+        return pid;
     }
 
     public boolean hasEnded() {

@@ -14,12 +14,17 @@ mount --bind data data
 mount --bind --make-shared mounts mounts
 mount -t tmpfs -o mode=755 none memory
 
+cgroup=$(findmnt -n -f -t cgroup2 -o TARGET || true)$(sed -n 's/^0:://p' /proc/self/cgroup)
+if [ -w "$cgroup/cgroup.procs" ]; then cgroup=$(mktemp -d "$cgroup/cairn-test.XXXXXX"); else cgroup=; fi
+trap '[ -z "$cgroup" ] || rmdir "$cgroup"' EXIT
+
 # Each container has another host name, and a /run and a memory limit of its own. It has no record of earlier mounts.
 launch() {
     count=$((count + 1))
     # shellcheck disable=SC2016
     CAIRN_CONTAINER=1 unshare --uts --mount --propagation unchanged ${OWN_PIDS:+--pid --mount-proc} --kill-child sh -ec '
         echo "$1" >/proc/sys/kernel/hostname
+        [ -z "${CGROUP-}" ] || echo $$ >"$CGROUP/cgroup.procs"
         mount -t tmpfs none /run
         mkdir -p /var/lib/cairn
         mount -t tmpfs none /var/lib/cairn
@@ -59,7 +64,13 @@ CAIRN_HEAP=1g refused 'cannot hold a heap of 1g' up "$archive"
 find data memory -mindepth 1 >made
 test ! -s made
 
-start
+CGROUP=$cgroup start
+if [ -n "$cgroup" ]; then
+    # An engine may kill the container's whole cgroup, and the watchdog has to outlive that.
+    grep -qx "$node" "$cgroup/cgroup.procs"
+    watchdog=$(pgrep -P "$node" -f 'mount-watchdog')
+    until cmp -s "/proc/$watchdog/cgroup" /proc/self/cgroup; do kill -0 "$watchdog"; sleep 0.2; done
+fi
 grep -z -e -Xmx500m "/proc/$node/cmdline"
 cp data/cairn/node_id first-id
 refused 'is running' up "$archive"

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.mount;
 
+import dev.cairn.block.Container;
 import dev.cairn.block.Worker;
 import dev.cairn.linux.ChildProcess;
 import dev.cairn.linux.SystemdScope;
@@ -10,6 +11,8 @@ import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /// Keeps a child process that aborts the connection when this process dies.
 ///
@@ -17,6 +20,8 @@ import org.jspecify.annotations.Nullable;
 /// all descriptors open. So neither the kernel nor a pipe shows the death, and the child looks at the main thread instead.
 @NullMarked
 final class MountWatchdog implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(MountWatchdog.class);
+    private static final Duration MOVES_WITHIN = Duration.ofSeconds(10);
     private static final Duration RESPAWN_INTERVAL = Duration.ofSeconds(5);
     private static final Duration ENDS_WITHIN = Duration.ofSeconds(2);
     /// Standard output is the abort file. The working directory stays with the process even if its pid is reused. A crash leaves no
@@ -26,13 +31,22 @@ final class MountWatchdog implements AutoCloseable {
             trap '' HUP INT QUIT ABRT TERM
             exec 2>/dev/null
             cd "$1" || exit
-            watch='while sleep 1 && [ -e status ]; do
+            watch='while sleep 1; [ -e status ]; do
                 if grep -qE "^(State:.Z|CoreDumping:.1)" status; then echo 1; exit; fi
             done'
             scope="%s --description=$0"
             if [ -w /run/systemd/system ] && timeout -s KILL 5 $scope true; then exec $scope sh -c "$watch" "$0"; fi
             eval "$watch"
             """.formatted(SystemdScope.RUN);
+    /// runc 1.2 and later kill the whole cgroup of a container with `--pid host`. So the child joins the cgroups of the engine's process
+    /// that waits for the container. A line of /proc/PID/cgroup without controllers is that of cgroup v2.
+    private static final String LEAVE_CGROUP = """
+            engine=$1 child=$2 root=$1/root/sys/fs/cgroup
+            grep -vxFf "/proc/$child/cgroup" "$engine/cgroup" | while IFS=: read -r _ controllers path; do
+                [ -n "$controllers" ] || [ ! -d "$root/unified" ] || controllers=unified
+                echo "$child" >"$root/${controllers#name=}$path/cgroup.procs" || exit
+            done
+            """;
 
     private final int abortFd;
     private final Worker supervisor = new Worker("mount-watchdog", RESPAWN_INTERVAL, this::respawn);
@@ -55,8 +69,23 @@ final class MountWatchdog implements AutoCloseable {
         // With a session of its own, the child survives a signal to the node's process group.
         child = ChildProcess.start(List.of("/usr/bin/env", "setsid", "sh", "-c", SCRIPT, "mount-watchdog", self),
                 Map.of("PATH", "/usr/bin:/bin"), Map.of(1, abortFd));
+        var engine = Container.current().flatMap(_ -> Container.engine());
+        if (engine.isPresent()) {
+            leaveCgroup(engine.get(), child.pid());
+        }
         if (ended != null) {
             throw new IOException("its process has ended with " + ended.await(ENDS_WITHIN).orElseThrow());
+        }
+    }
+
+    /// The kernel lets no process leave the cgroup namespace of the writer, so the writer enters the engine's.
+    private static void leaveCgroup(Path engine, int pid) {
+        try {
+            ChildProcess.run(List.of("nsenter", "--cgroup=" + engine.resolve("ns/cgroup"), "sh", "-c", LEAVE_CGROUP, "sh",
+                    engine.toString(), Integer.toString(pid)), MOVES_WITHIN).orThrow("nsenter");
+        } catch (IOException e) {
+            LOG.warn("mount-watchdog cannot leave the container's cgroup ({}); if the container hangs after a kill, run umount -f on the "
+                    + "host's mount point", e.getMessage());
         }
     }
 
