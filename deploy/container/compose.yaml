@@ -14,7 +14,7 @@ services:
     network_mode: host
     pid: host
     devices: ["/dev/fuse:/dev/fuse"]
-    cap_add: [SYS_ADMIN, SYS_PTRACE]
+    cap_add: [SYS_ADMIN, SYS_PTRACE, DAC_READ_SEARCH]
     security_opt: ["apparmor=unconfined"]
     volumes:
       # This is no named volume, so that `docker compose down --volumes` cannot delete the files.

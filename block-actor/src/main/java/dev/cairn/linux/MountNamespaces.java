@@ -12,11 +12,12 @@ import java.util.Set;
 /// mount, a container's volume, or the copy in a namespace that `unshare` has made.
 public record MountNamespaces(List<Namespace> all) {
     /// @param process names one of its processes for a message; empty for this process' own namespace
-    public record Namespace(String process, MountTable table) {}
+    /// @param procDir that process' directory in /proc
+    public record Namespace(String process, Path procDir, MountTable table) {}
 
     /// Touches no mount. A namespace without a process, or one that /proc hides, is missing.
     public static MountNamespaces read() {
-        var all = new ArrayList<>(List.of(new Namespace("", MountTable.read())));
+        var all = new ArrayList<>(List.of(new Namespace("", Path.of("/proc/self"), MountTable.read())));
         var seen = new HashSet<Path>();
         ProcFiles.link(Path.of("/proc/self/ns/mnt")).ifPresent(seen::add);
         for (long pid : ProcessHandle.allProcesses().mapToLong(ProcessHandle::pid).sorted().toArray()) {
@@ -24,7 +25,7 @@ public record MountNamespaces(List<Namespace> all) {
             // Another user's process hides its namespace, but not its table.
             if (ProcFiles.link(process.resolve("ns/mnt")).map(seen::add).orElse(true)) {
                 Optional.of(ProcFiles.text(process.resolve("mountinfo"))).filter(table -> !table.isEmpty())
-                        .ifPresent(table -> all.add(new Namespace(ProcFiles.describe(process), MountTable.parse(table))));
+                        .ifPresent(table -> all.add(new Namespace(ProcFiles.describe(process), process, MountTable.parse(table))));
             }
         }
         return new MountNamespaces(all);

@@ -73,7 +73,7 @@ public record MountTable(List<Entry> entries) {
                 .findFirst().orElse(0);
     }
 
-    Optional<Entry> withId(int id) {
+    public Optional<Entry> withId(int id) {
         return entries.stream().filter(entry -> entry.id == id).findFirst();
     }
 

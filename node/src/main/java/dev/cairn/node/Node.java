@@ -3,6 +3,7 @@ package dev.cairn.node;
 import dev.cairn.block.Formats;
 import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
+import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.node.admin.AdminHttp;
 import dev.cairn.node.admin.CopyOrders;
 import dev.cairn.node.admin.ManagedNode;
@@ -16,6 +17,7 @@ import dev.cairn.node.crash.CrashWatch;
 import dev.cairn.node.heartbeat.ClusterWatch;
 import dev.cairn.node.heartbeat.VolumeHealth;
 import dev.cairn.node.host.HostMonitor;
+import dev.cairn.node.host.Rebinder;
 import dev.cairn.node.layout.RescueDevices;
 import dev.cairn.node.notify.ConditionLog;
 import dev.cairn.node.notify.Notifier;
@@ -29,8 +31,10 @@ import dev.cairn.node.stopped.Format1Conversion;
 import dev.cairn.node.systemd.TierAgents;
 import dev.cairn.node.volume.LocalMount;
 import dev.cairn.node.volume.LocalVolume;
+import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
+import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.text.Reason;
 import dev.cairn.text.Redaction;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
@@ -57,6 +61,7 @@ final class Node implements ManagedNode, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Node.class);
 
     private static final Duration CANCELLED_WITHIN = Duration.ofSeconds(30);
+    private static final Duration SERVER_ANSWERS_WITHIN = Duration.ofSeconds(5);
     private static final String RESTARTING = "the node is restarting; try again in a moment";
 
     private final NodeConfig config;
@@ -79,6 +84,8 @@ final class Node implements ManagedNode, AutoCloseable {
     private volatile Path wanted;     // where the volume should be mounted, or null; written under this lock
     private volatile Path lastDir;    // where it was last asked to mount, or null
     private volatile boolean lost;    // that mount has ended by itself; written under this lock
+
+    private volatile Optional<Rebinder> rebinder = Optional.empty();
 
     private AdminHttp http;
     private volatile LocalVolume volume;
@@ -195,6 +202,14 @@ final class Node implements ManagedNode, AutoCloseable {
         } catch (IOException e) {
             LOG.info("cannot note this mount point in {} ({}); the command up will need --state for it", mountPoints.dir(), Reason.of(e));
         }
+        if (!(config.volume() instanceof NodeConfig.Rescue)) startRebinder(config.mountAt(dir));
+    }
+
+    private void startRebinder(NodeConfig.Mount mount) {
+        var question = ManageCopies.newBuilder().setWantsEpochs(true).build();
+        rebinder = volume.mounted().flatMap(mounted -> mounted.session.attached()).map(live -> new Rebinder(state, live,
+                !mount.flags().contains(MountFlag.NOREBIND), () -> HistoryRule.of(volume.question().manage(question, SERVER_ANSWERS_WITHIN))));
+        rebinder.ifPresent(Rebinder::start);
     }
 
     /// @return what has become of changes that could not be committed, if there were any
@@ -239,6 +254,7 @@ final class Node implements ManagedNode, AutoCloseable {
             if (end.isDone() || handover.isOrdered()) throw new IllegalStateException("the node is stopping");
             var mount = volume.mounted();
             if (mount.isEmpty() && wanted != null && !lost) return Optional.of(wanted + " is being mounted");
+            if (!rebinder.map(Rebinder::isIdle).orElse(true)) return Optional.of("bind mounts are being replaced");
             var obstacle = new Restart(config, volume, cluster, handover, heap).prepare(force);
             if (obstacle.isPresent()) return obstacle;
             try {
@@ -290,6 +306,7 @@ final class Node implements ManagedNode, AutoCloseable {
     // The mount ended by umount(8), or because its connection broke: its volume has committed what there was.
     private synchronized void ended(Path dir) {
         LOG.info("{} has been unmounted", dir);
+        rebinder.ifPresent(Rebinder::close);
         if (config.stopWhenUnmounted()) {
             gone(dir);
             endWith(0);
@@ -303,6 +320,7 @@ final class Node implements ManagedNode, AutoCloseable {
         if (!dir.equals(wanted)) return;
         wanted = null;
         crashes.unmounted();
+        rebinder.ifPresent(Rebinder::close);
     }
 
     private void endWith(int code) {
@@ -336,6 +354,7 @@ final class Node implements ManagedNode, AutoCloseable {
         var conditions = new ArrayList<>(health.conditions());
         conditions.addAll(losses.missingFrom(conditions, Instant.now()));
         conditions.addAll(host.conditions());
+        rebinder.map(Rebinder::conditions).ifPresent(conditions::addAll);
         notifier.flatMap(Notifier::condition).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
                 .ifPresent(copies -> {

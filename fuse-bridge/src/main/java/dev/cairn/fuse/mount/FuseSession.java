@@ -18,6 +18,7 @@ import dev.cairn.fuse.wire.CachePolicy;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.fuse.wire.OlderKernel;
 import dev.cairn.linux.Libc;
+import dev.cairn.linux.MountTable;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.Submitter;
@@ -297,6 +298,11 @@ public final class FuseSession {
     /// @return false when there was still something to free after `timeout`
     public boolean awaitReclaimed(Duration timeout) throws InterruptedException {
         return calls.reclaimer.awaitIdle(timeout);
+    }
+
+    /// The mount's row in the mount table, while it is on top at its mount point.
+    public Optional<MountTable.Entry> attached() {
+        return mount.attached();
     }
 
     /// Says why the kernel still sends requests although the mount point is gone; empty in every other state.

@@ -26,7 +26,9 @@ public enum MountFlag {
     /// Cairn's own, unknown to the kernel: a call that needs offline blocks fails with ENODATA instead of recalling them.
     NORECALL(0),
     /// Cairn's own too: Samba finds the offline attribute in the xattr `user.DOSATTRIB`.
-    DOS_OFFLINE(0);
+    DOS_OFFLINE(0),
+    /// Cairn's own too: the bind mounts of the node's earlier mounts stay dead.
+    NOREBIND(0);
 
     final long bit;
 

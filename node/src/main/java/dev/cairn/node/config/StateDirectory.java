@@ -232,11 +232,27 @@ public record StateDirectory(Path dir) {
         replace("warning", what + "\n");
     }
 
+    /// Good news for the command that waits for the mount.
+    public void reportNotice(String what) throws IOException {
+        replace("notice", what + "\n");
+    }
+
+    public void clearNotice() throws IOException {
+        Files.deleteIfExists(dir.resolve("notice"));
+    }
+
     // ---- everybody else's side
 
     /// Removes and returns what a starting node had to tell the operator.
     public Optional<String> takeWarning() throws IOException {
-        var file = dir.resolve("warning");
+        return take(dir.resolve("warning"));
+    }
+
+    public Optional<String> takeNotice() throws IOException {
+        return take(dir.resolve("notice"));
+    }
+
+    private static Optional<String> take(Path file) throws IOException {
         if (!Files.exists(file)) {
             return Optional.empty();
         }

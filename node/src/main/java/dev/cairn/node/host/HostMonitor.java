@@ -68,7 +68,7 @@ public final class HostMonitor implements AutoCloseable {
                 .flatMap(List::stream).toList();
     }
 
-    private static List<Condition> overdue(Worker check, Duration after) {
+    static List<Condition> overdue(Worker check, Duration after) {
         var status = check.status();
         var lasts = Duration.ofNanos(System.nanoTime() - status.sinceNanos());
         return status.state() != Worker.State.BUSY || lasts.compareTo(after) < 0 ? List.of() : List.of(

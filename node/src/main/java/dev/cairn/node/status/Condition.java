@@ -134,6 +134,8 @@ public record Condition(Name name, String what, String action) {
         /// Files were written to the mount point while the volume was not mounted.
         FILES_HIDDEN(Severity.WARNING, "they are not in the volume: reach them through a bind mount of the parent directory, "
                 + "and move or delete them; see docs/operations/host.md"),
+        /// Bind mounts, such as a container's volumes, have died with an earlier mount, and the node cannot replace them.
+        DEAD_BINDS(Severity.WARNING, "restart each named container or service; on the host, unmount the named directory and bind it again"),
         /// Metadata space is used up.
         METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, add a disk with "
                 + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),

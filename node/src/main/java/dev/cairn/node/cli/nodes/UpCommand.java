@@ -367,9 +367,10 @@ final class UpCommand extends StateCommand {
         if (!config.equals(wanted)) state.configure(wanted);
     }
 
-    private void report(StateDirectory state, Path dir) {
+    private void report(StateDirectory state, Path dir) throws IOException {
         var running = state.running().orElseThrow(() -> new CommandFailure("the node has just ended: " + state.failure().orElse("see " + state.log())));
         print("mounted at %s", dir);
+        state.takeNotice().ifPresent(notice -> print("%s", notice));
         print("metrics    http://%s/metrics", running.http());
         print("status     %s", commandLine("status"));
         print("stop       %s", commandLine("down"));
