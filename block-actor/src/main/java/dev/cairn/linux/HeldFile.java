@@ -45,7 +45,7 @@ public final class HeldFile implements AutoCloseable {
     private static final MethodHandle REMOVEXATTR = Binding.call("removexattr", JAVA_INT, ADDRESS, ADDRESS);
 
     public record Status(int mode, long ino, long rdev, int links, int uid, int gid, long bytes, FileTime atime,
-            FileTime mtime, FileTime ctime, long device) {
+            FileTime mtime, FileTime ctime, long device, long sectors) {
         public int type() {
             return mode & TYPE;
         }
@@ -144,7 +144,7 @@ public final class HeldFile implements AutoCloseable {
             all = ByteBuffer.wrap(out.toArray(JAVA_BYTE)).order(ByteOrder.nativeOrder());
         }
         return new Status(all.getChar(28), all.getLong(32), device(all, 128), all.getInt(16), all.getInt(20), all.getInt(24),
-                all.getLong(40), time(all, 64), time(all, 112), time(all, 96), device(all, 136));
+                all.getLong(40), time(all, 64), time(all, 112), time(all, 96), device(all, 136), all.getLong(48));
     }
 
     private static FileTime time(ByteBuffer statx, int at) {

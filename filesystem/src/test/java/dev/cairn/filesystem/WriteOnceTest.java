@@ -13,7 +13,9 @@ import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import java.util.Arrays;
+import java.util.Set;
 import java.util.SplittableRandom;
 import org.junit.jupiter.api.Test;
 
@@ -72,15 +74,27 @@ class WriteOnceTest {
             volume.commit();
             byte[] committed = model.clone();
             long version = volume.inode(file).dataVersion;
+            var snapshot = volume.format == Formats.V3 ? FileDiffTest.view(volume, Set.of()) : null;
             for (int n = random.nextInt(1, 5); n > 0; n--) change();
             assertArrayEquals(model, volume.read(file, 0, 1 << 20), "round " + round);
             if (!Arrays.equals(model, committed)) assertThat(volume.inode(file).dataVersion).isGreaterThan(version);
+            if (snapshot != null) assertArrayEquals(model, patched(committed, snapshot), "the changed ranges of round " + round);
             if (random.nextBoolean()) continue;
             volume.crash();
             model = committed;
             assertThat(volume.inode(file).dataVersion).isEqualTo(version);
             assertArrayEquals(model, volume.read(file, 0, 1 << 20), "after the crash of round " + round);
         }
+    }
+
+    /// The former contents with the ranges that have changed since, as a mirror would have them.
+    private byte[] patched(byte[] former, ReadTx snapshot) {
+        byte[] copy = Arrays.copyOf(former, model.length);
+        for (var range : FileDiffTest.ranges(snapshot, FileDiffTest.view(volume, Set.of()), file)) {
+            int from = (int) range.getFirstBlock() * BLOCK, to = Math.min(model.length, (int) range.getEndBlock() * BLOCK);
+            System.arraycopy(range.getHole() ? new byte[to] : model, from, copy, from, to - from);
+        }
+        return copy;
     }
 
     private void flip(long offset) {

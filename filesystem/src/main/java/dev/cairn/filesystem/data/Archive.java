@@ -94,7 +94,7 @@ public final class Archive {
     /// Makes offline blocks holes. ESTALE when their contents had another `version`, EINVAL where blocks are on the device.
     ///
     /// The file keeps its data_version if only the caller's archive knows the contents. A sum or a tier's copy would go on describing
-    /// the former ones, so a file that has either gets a new version.
+    /// the former ones, so a file that has either gets a new version. Its data_seq moves in both cases.
     ///
     /// @return as [#release]
     public static long punch(Tx tx, long ino, long version, long offset, long length) {
@@ -110,8 +110,9 @@ public final class Archive {
         });
         if (inode.extents > extentsBefore && tx.metadataScarce()) throw ENOSPC.failure();
         boolean described = Digests.known(tx, inode) != null || CopyNote.newest(Xattrs.notes(tx, inode)) != null;
-        if (described && !taken.parts().isEmpty()) Inodes.storeContents(tx, inode);
-        else Inodes.store(tx, inode);
+        if (taken.parts().isEmpty()) Inodes.store(tx, inode);
+        else if (described) Inodes.storeContents(tx, inode);
+        else Inodes.storeDataSeq(tx, inode);
         return bytes(taken.done(), offset, length);
     }
 

@@ -28,7 +28,7 @@ import dev.cairn.transaction.Tx;
 /// Plans a write before its I/O, and makes it part of the file afterwards.
 ///
 /// A write never changes a byte that a committed state refers to ([Target]). The finish changes extents, checksums and data_version
-/// in one operation, so after a crash the write is there with its version, or not at all.
+/// in one operation, so after a crash the write is there with its version, or not at all. [FileDiff] relies on the rule too.
 ///
 /// With parity, a block that has reached the disks does not change at all. A torn append would leave old and new fragments, which
 /// decode to neither version once a disk dies.
@@ -177,8 +177,13 @@ public final class Writes {
             return new Edge(block, mapping != null && mapping.offline() ? -1 : 0, 0, Checksums.NONE);
         }
         long sum = Checksums.get(tx, inode.ino, block);
+        return new Edge(block, mapping.physicalAt(block), keptBytes(inode, block, sum), sum);
+    }
+
+    /// How many bytes of an online block come from the device. The rest of the block reads as zeros.
+    static int keptBytes(Inode inode, long block, long sum) {
         long end = inode.zeroFrom != 0 && inode.zeroFrom / BLOCK == block ? inode.zeroFrom : inode.size;
-        return new Edge(block, mapping.physicalAt(block), Math.clamp(end - block * BLOCK, 0, Checksums.writtenBytes(sum)), sum);
+        return Math.clamp(end - block * BLOCK, 0, Checksums.writtenBytes(sum));
     }
 
     /// Whether a write at `offset` begins behind all bytes of the block that any state of the file refers to. Without this case every

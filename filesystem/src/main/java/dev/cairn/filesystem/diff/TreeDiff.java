@@ -1,6 +1,7 @@
 package dev.cairn.filesystem.diff;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.ContentsStamp;
 import dev.cairn.filesystem.Credentials;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Keys;
@@ -167,7 +168,7 @@ public final class TreeDiff {
     /// Reading, scrubbing, releasing and staging change none of these but the last.
     private List<String> changes(Inode old, Inode now) {
         var changes = new ArrayList<String>();
-        if (old.isRegular() && (old.dataVersion != now.dataVersion || old.size != now.size)) {
+        if (old.isRegular() && ContentsStamp.of(now).hasChangedSince(ContentsStamp.of(old))) {
             changes.add("contents");
         }
         if (old.mode != now.mode) {

@@ -4,6 +4,7 @@ import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Credentials;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.TreeUsage;
+import dev.cairn.filesystem.data.FileDiff;
 import dev.cairn.filesystem.diff.TreeDiff;
 import dev.cairn.filesystem.feed.Changes;
 import dev.cairn.filesystem.feed.Finding;
@@ -98,6 +99,14 @@ final class AdminScans {
         // Nothing pins a snapshot, and the blocks of a deleted one would look like damage.
         snapshots.require(asked.getFromNr(), false);
         if (asked.getToNr() != 0) snapshots.require(asked.getToNr(), false);
+    }
+
+    static void diffFile(AdminCall call, AdminReply.Builder reply) {
+        var asked = call.asked.getDiffFile();
+        if (!call.request.isInSnapshot() || asked.getFromNr() == 0) throw Errno.EINVAL.failure();
+        call.request.mayWait();
+        call.request.calls.client.snapshots.read(asked.getFromNr(), (from, _) -> call.read(OperationKind.DIFF_SNAPSHOTS,
+                to -> reply.setDiffFile(FileDiff.page(from, to, call.ino(), asked.getFirstBlock()))));
     }
 
     /// Answers with the oldest snapshot in which a file has the `srch.` attribute.

@@ -76,6 +76,8 @@ final class AdminTable {
             case RESTORE_GUARD -> new Row(QUESTION, ANYONE, AdminRestores::setGuard);
             case FIND_WRITERS -> new Row(QUESTION, ANYONE, AdminRestores::findWriters);
             case DIFF_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminScans::diffSnapshots);
+            // An older node answers ENOSYS only to an unknown QUESTION.
+            case DIFF_FILE -> new Row(QUESTION, OPERATOR, AdminScans::diffFile);
             case SEARCH_SNAPSHOTS -> new Row(SNAPSHOTS, OPERATOR, AdminScans::searchSnapshots);
 
             case BODY_NOT_SET -> new Row(QUESTION, ANYONE, (_, _) -> {

@@ -73,6 +73,9 @@ public final class Pages {
             case DIFF_SNAPSHOTS -> {
                 return request.getDiffSnapshotsBuilder().setFirstIno(reply.getDiffSnapshots().getNextIno()).getFirstIno() != 0;
             }
+            case DIFF_FILE -> {
+                return request.getDiffFileBuilder().setFirstBlock(reply.getDiffFile().getNextBlock()).getFirstBlock() != 0;
+            }
             case LIST_CHANGES -> {
                 request.getListChangesBuilder().clearManifest().setAt(reply.getListChanges().getMore());
                 return reply.getListChanges().hasMore();

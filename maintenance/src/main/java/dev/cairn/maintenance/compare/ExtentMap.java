@@ -13,17 +13,8 @@ import org.jspecify.annotations.NullMarked;
 public final class ExtentMap {
     private static final long BLOCK = Sizes.BLOCK_BYTES;
 
-    /// Unwritten blocks count as a hole.
-    public enum Kind { HOLE, ONLINE, OFFLINE }
-
-    /// The bytes from an offset up to `end` are of one kind.
-    ///
-    /// @param place of online bytes, their physical block minus their logical one; of offline bytes, their data_version
-    public record Span(Kind kind, long end, long place) {
-        public boolean isHole() {
-            return kind == Kind.HOLE;
-        }
-    }
+    /// The bytes from an offset up to `end` are all data, or all a hole. Unwritten blocks count as a hole.
+    public record Span(boolean isHole, long end) {}
 
     private final FileHandle handle;
     private final long ino;
@@ -44,7 +35,7 @@ public final class ExtentMap {
 
     public Span at(long offset) throws IOException {
         if (offset >= size) {
-            return new Span(Kind.HOLE, Long.MAX_VALUE, 0);
+            return new Span(true, Long.MAX_VALUE);
         }
         while (!rows.isEmpty() && end(rows.getFirst()) <= offset) {
             rows.removeFirst();
@@ -57,10 +48,9 @@ public final class ExtentMap {
         }
         var row = rows.peekFirst();
         if (row == null || row.getLogical() * BLOCK > offset) {
-            return new Span(Kind.HOLE, row == null ? size : Math.min(size, row.getLogical() * BLOCK), 0);
+            return new Span(true, row == null ? size : Math.min(size, row.getLogical() * BLOCK));
         }
-        return row.getOffline() ? new Span(Kind.OFFLINE, end(row), row.getDataVersion())
-                : new Span(row.getUnwritten() ? Kind.HOLE : Kind.ONLINE, end(row), row.getPhysical() - row.getLogical());
+        return new Span(row.getUnwritten(), end(row));
     }
 
     private long end(MapExtentsReply.Row row) {

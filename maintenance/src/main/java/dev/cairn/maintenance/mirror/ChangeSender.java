@@ -1,6 +1,7 @@
 package dev.cairn.maintenance.mirror;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.ContentsStamp;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.maintenance.compare.FileHandle;
 import dev.cairn.maintenance.compare.Metadata;
@@ -189,19 +190,21 @@ final class ChangeSender implements AutoCloseable {
         long move = Long.parseLong(listed.get(path));
         var entry = entry(file, path, stat).setMove(move).setOrigin(move == 0 ? MirrorEntry.Origin.KEPT : MirrorEntry.Origin.MOVED);
         var before = file.status().type() == HeldFile.REGULAR ? earlier.view.stat(stat.getIno()) : stat;
-        if (!ChangedRanges.mayDiffer(before, stat)
+        if (ContentsStamp.of(before).equals(ContentsStamp.of(stat))
                 || (stat.getLinks() > 1 && patched.putIfAbsent(Long.toString(stat.getIno()), "") != null)) {
             write(entry);
             return;
         }
         var basis = Objects.requireNonNull(earlier.findName(stat.getIno(), _ -> true));
         write(entry.setVersion(version(stat)).setBasis(TreePaths.bytes(basis)));
-        new ChangedRanges(now.view, stat, out).sendSince(earlier.view, before);
+        new ChangedRanges(now.view, stat, out).sendSince(earlier.info);
     }
 
-    /// Another history of the volume can give an inode's data_version to other contents, but not at the same ctime.
+    /// Another history of the volume can give an inode's data_version to other contents, but not at the same ctime. `punch-offline` moves
+    /// neither, but lowers the number of blocks.
     private static String version(StatMoreReply stat) {
-        return stat.getDataVersion() + "-" + stat.getCtimeSec() + "-" + stat.getCtimeNsec();
+        return stat.getDataVersion() + "-" + stat.getCtimeSec() + "-" + stat.getCtimeNsec() + "-"
+                + Long.toString(ContentsStamp.of(stat).dataBlocks(), Character.MAX_RADIX);
     }
 
     private static MirrorEntry.Builder entry(HeldFile file, String path, StatMoreReply stat) throws IOException {

@@ -1,18 +1,20 @@
 package dev.cairn.maintenance.mirror;
 
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.admin.Pages;
 import dev.cairn.maintenance.compare.ExtentMap;
 import dev.cairn.maintenance.compare.FileHandle;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.DiffFile;
 import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.StatMoreReply;
+import dev.cairn.transaction.Errno;
 import java.io.IOException;
-import java.util.List;
-import java.util.Objects;
-import java.util.TreeSet;
 import org.jspecify.annotations.NullMarked;
 
-/// Finds the ranges of one file that a mirror may lack, without reading the file. Data is written once, and the base keeps its blocks
-/// from being reused. So a block that has the same address in both snapshots has the same contents.
+/// Sends the ranges of one file that a mirror may lack. Only the node knows which ones have changed
+/// ([dev.cairn.filesystem.data.FileDiff]).
 @NullMarked
 final class ChangedRanges {
     private static final long BLOCK = Sizes.BLOCK_BYTES;
@@ -28,21 +30,13 @@ final class ChangedRanges {
         this.out = out;
     }
 
-    /// `punch-offline` can make holes without a new version.
-    static boolean mayDiffer(StatMoreReply before, StatMoreReply after) {
-        return before.getDataVersion() != after.getDataVersion() || before.getSize() != after.getSize() || blocks(before) != blocks(after);
-    }
-
-    private static long blocks(StatMoreReply file) {
-        return file.getOnlineBlocks() + file.getOfflineBlocks();
-    }
-
     void sendAll() throws IOException {
         // Most files are small and dense, and not worth a request for their extents.
-        if (file.getSize() <= FrameRules.CHUNK_BYTES && blocks(file) == Math.ceilDiv(file.getSize(), BLOCK)) {
+        if (file.getSize() <= FrameRules.CHUNK_BYTES
+                && file.getOnlineBlocks() + file.getOfflineBlocks() == Math.ceilDiv(file.getSize(), BLOCK)) {
             add(0, file.getSize(), false);
         } else {
-            var extents = extents(view, file);
+            var extents = new ExtentMap(view, file.getIno(), file.getSize());
             for (long at = 0; at < file.getSize(); at = unsent.getTo()) {
                 var span = extents.at(at);
                 add(at, span.end(), span.isHole());
@@ -51,44 +45,22 @@ final class ChangedRanges {
         flush();
     }
 
-    void sendSince(FileHandle baseView, StatMoreReply before) throws IOException {
-        // A file's last block is the exception: an append fills it in place, and a truncation hides its rest.
-        var lastBlocks = new TreeSet<>(List.of(lastDataBlock(baseView, before), lastDataBlock(view, file), Long.MAX_VALUE));
-        var former = extents(baseView, before);
-        var present = extents(view, file);
-        for (long at = 0; at < file.getSize(); ) {
-            var was = former.at(at);
-            var is = present.at(at);
-            long last = Objects.requireNonNull(lastBlocks.ceiling(at));
-            long end = ExtentMap.wholeBlocks(Math.min(Math.min(was.end(), is.end()), last == at ? at + BLOCK : last));
-            boolean isSame = switch (is.kind()) {
-                case HOLE -> was.isHole();
-                case ONLINE -> was.kind() == is.kind() && was.place() == is.place();
-                // Blocks cannot change while they are offline. Those that a repair has lost have the highest version.
-                case OFFLINE -> !was.isHole() && is.place() <= before.getDataVersion();
-            };
-            if (!isSame || last == at) {
-                add(at, Math.min(end, file.getSize()), is.isHole());
+    /// A node before version 0.8 does not know the request. The mirror then compares all of the file with its own copy.
+    void sendSince(SnapshotInfo base) throws IOException {
+        var request = AdminRequest.newBuilder().setIno(file.getIno()).setDiffFile(DiffFile.newBuilder().setFromNr(base.getNr())).build();
+        while (request != null) {
+            var page = view.call(request.toBuilder());
+            if (page.getErrno() == Errno.ENOSYS.number() && request.getDiffFile().getFirstBlock() == 0) {
+                sendAll();
+                return;
             }
-            at = end;
+            FileHandle.require(-page.getErrno());
+            for (var range : page.getDiffFile().getRangesList()) {
+                add(range.getFirstBlock() * BLOCK, Math.min(range.getEndBlock() * BLOCK, file.getSize()), range.getHole());
+            }
+            request = Pages.next(request, page);
         }
         flush();
-    }
-
-    private static ExtentMap extents(FileHandle view, StatMoreReply file) {
-        return new ExtentMap(view, file.getIno(), file.getSize());
-    }
-
-    /// Returns its offset, or -1 for a file without data.
-    private static long lastDataBlock(FileHandle view, StatMoreReply file) throws IOException {
-        var extents = extents(view, file);
-        long last = -1;
-        for (long at = 0; at < file.getSize(); ) {
-            var span = extents.at(at);
-            at = span.end();
-            last = span.isHole() ? last : ExtentMap.wholeBlocks(at) - BLOCK;
-        }
-        return last;
     }
 
     private void add(long from, long to, boolean hole) throws IOException {

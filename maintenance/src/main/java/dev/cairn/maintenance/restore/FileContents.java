@@ -1,5 +1,6 @@
 package dev.cairn.maintenance.restore;
 
+import dev.cairn.filesystem.ContentsStamp;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.admin.Pages;
@@ -83,11 +84,12 @@ final class FileContents {
         return SnapshotNodes.ino(saved.status().ino()) == live.status().ino();
     }
 
+    /// `punch-offline` moves no time, and shows only in the number of blocks.
     static boolean isUntouched(HeldFile saved, HeldFile live) {
         var then = saved.status();
         var now = live.status();
         return isSameInode(saved, live) && then.ctime().equals(now.ctime()) && then.mtime().equals(now.mtime())
-                && then.bytes() == now.bytes();
+                && then.bytes() == now.bytes() && then.sectors() == now.sectors();
     }
 
     /// For two files of any one type. A symbolic link can be read only by its name.
@@ -106,7 +108,7 @@ final class FileContents {
             return false;
         }
         if (isSameInode(saved, live)) {
-            return statMore(saved).getDataVersion() == statMore(live).getDataVersion();
+            return !ContentsStamp.of(statMore(live)).hasChangedSince(ContentsStamp.of(statMore(saved)));
         }
         return saved.status().mtime().equals(live.status().mtime())
                 && (askOffline(saved, RestoreOffline.newBuilder().setEqualIno(live.status().ino()))

@@ -1,7 +1,6 @@
 package dev.cairn.maintenance.restore;
 
 import dev.cairn.linux.HeldFile;
-import dev.cairn.transaction.SnapshotNodes;
 import java.io.IOException;
 import java.nio.file.DirectoryIteratorException;
 import java.nio.file.Files;
@@ -55,12 +54,12 @@ record NewerFiles(FileAttributes attributes) {
         if (live.isDirectory()) {
             return exact ? attributes.differ(saved, live) : (now.mode() & ~then.mode() & 055) != 0;
         }
-        boolean isSameInode = SnapshotNodes.ino(then.ino()) == now.ino();
-        if (isSameInode && then.ctime().equals(now.ctime())) {
+        if (FileContents.isUntouched(saved, live)) {
             return false;
         }
         // A restored copy has the saved size and mtime, and is not read again.
         return then.bytes() != now.bytes() || attributes.differ(saved, live)
-                || ((isSameInode || exact) && now.type() == HeldFile.REGULAR && !FileContents.areEqual(saved, live));
+                || ((FileContents.isSameInode(saved, live) || exact) && now.type() == HeldFile.REGULAR
+                        && !FileContents.areEqual(saved, live));
     }
 }
