@@ -37,7 +37,11 @@ public abstract class OnTwoMounts {
     @AfterEach
     final void unmount() throws Exception {
         if (mounts != null) mounts.close();
-        // An agent's threads end with its process. Here they would keep their buffers for all later tests.
+        endAgentThreads();
+    }
+
+    /// An agent's threads end with its process. Here they would keep their buffers for all later tests.
+    static void endAgentThreads() {
         Thread.getAllStackTraces().keySet().stream().filter(thread -> thread.getName().startsWith("tier-")).forEach(Thread::interrupt);
     }
 

@@ -83,6 +83,8 @@ final class SimulatedVolume implements AutoCloseable {
     volatile boolean breaksSnapshotLeases;
     /// Above the last snapshot's number: the volume acts as if it had made and deleted so many.
     volatile int agedSnapshotNr;
+    /// Otherwise readers ask the server after each read, and no deletion has to wait.
+    volatile boolean grantsSnapshotLeases = true;
     private final Recording recording;
     private final Map<Integer, DeviceGate> gates = new HashMap<>();
     final MountClient mount;
@@ -186,7 +188,7 @@ final class SimulatedVolume implements AutoCloseable {
             return Behaviors.receive(ServerProtocol.FromMount.class).onAnyMessage(message -> {
                 // As over the network: only bytes arrive.
                 var request = ServerRequest.parseFrom(message.request().toByteArray());
-                if (breaksSnapshotLeases && request.hasGetSnapshots())
+                if ((breaksSnapshotLeases || !grantsSnapshotLeases) && request.hasGetSnapshots())
                     request = request.toBuilder().setGetSnapshots(request.getGetSnapshots().toBuilder().clearLease()).build();
                 if (agedSnapshotNr > state.snapshots().lastNr()) {
                     state.apply(ServerEvent.newBuilder().setNr(state.eventNr() + 1)

@@ -13,6 +13,7 @@ import dev.cairn.maintenance.mirror.PullObserver;
 import dev.cairn.maintenance.mirror.SourceAddress;
 import dev.cairn.maintenance.mirror.SourceLink;
 import dev.cairn.proto.MirrorPulled;
+import dev.cairn.transaction.client.MountClient;
 import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -57,6 +58,15 @@ final class TwoSites implements AutoCloseable {
         volumes.add(new TwoMounts(mount, Files.createDirectories(dir.resolve(name + "-too")), 8192, volumes.size() + 1L));
         volumes.getLast().volume.hasRealDate = true;
         return mount;
+    }
+
+    /// A pull then does not wait for the leases on the snapshots that it deletes.
+    void grantNoSnapshotLeases() {
+        volumes.forEach(mounts -> mounts.volume.grantsSnapshotLeases = false);
+    }
+
+    MountClient sourceClient() {
+        return volumes.getFirst().a.client;
     }
 
     private void serve() {

@@ -1,14 +1,18 @@
 package dev.cairn.tier;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.TakeWaits;
 import dev.cairn.proto.VerifyPass;
 import dev.cairn.tier.agent.Actors;
 import dev.cairn.tier.copy.Copier;
+import dev.cairn.tier.copy.PointMaker;
 import dev.cairn.tier.reclaim.BucketSweep;
 import dev.cairn.tier.reclaim.Expiry;
 import dev.cairn.tier.reclaim.Releaser;
+import dev.cairn.tier.restore.Extraction;
 import dev.cairn.tier.restore.TreeWriter;
 import dev.cairn.tier.stage.Fetcher;
 import dev.cairn.tier.stage.StageCore;
@@ -16,16 +20,20 @@ import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.RestorePoints;
 import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.ConcurrentLinkedQueue;
 
 /// An agent whose tasks a test runs one step at a time. Only staging runs by itself, until the mount is gone.
 public final class SteppedAgent implements AutoCloseable {
@@ -38,7 +46,7 @@ public final class SteppedAgent implements AutoCloseable {
     private final MountedVolume volume;
     private final Tier tier;
     private final ObjectStore store;
-    private final TierContext context;
+    private TierContext context;
     private final List<Actors> staging = new ArrayList<>();
     private volatile Duration ahead = Duration.ZERO;
 
@@ -50,6 +58,12 @@ public final class SteppedAgent implements AutoCloseable {
         tier = dir.tier();
         volume = MountedVolume.of(mount);
         context = TierContext.of(volume, tier, store, InstantSource.system(), new SecureRandom());
+    }
+
+    /// Keeps former states as long as the tier's policy says, which restore points need.
+    public SteppedAgent keepHistory() throws IOException {
+        context = context.withHistory(dir.policy()::history);
+        return this;
     }
 
     public SteppedAgent serveReaders() throws IOException {
@@ -132,6 +146,45 @@ public final class SteppedAgent implements AutoCloseable {
                 var writer = new TreeWriter(dir, tree, _ -> {})) {
             writer.write();
         }
+    }
+
+    public void makePoint() throws IOException {
+        context.state().create(PointFile.REQUESTED);
+        assertThat(new PointMaker(context, new Copier(context), Verifier::sleep).runIfDue(dir.policy(), true)).as("due").isTrue();
+        assertThat(new PointFile(context.state()).read().getTrouble()).isEmpty();
+    }
+
+    /// Extracts the newest restore point into a new directory below `scratch`.
+    public Path extractPoint(Path scratch) throws IOException {
+        var points = context.points();
+        var newest = points.markers().stream().max(Comparator.comparingInt(RestorePoints.Marker::snapshotNr)).orElseThrow();
+        try (var versions = CatalogueTree.ofVersions(scratch).load(new Catalogue(store, id()), (_, _) -> {}, Catalogue.Unreadable.FAIL);
+                var tree = points.tree(newest, versions, scratch)) {
+            return extract(tree, scratch);
+        }
+    }
+
+    /// Extracts the newest copies into a new directory below `scratch`.
+    public Path extract(Path scratch) throws IOException {
+        try (var tree = CatalogueTree.read(new Catalogue(store, id()), scratch, (_, _) -> {})) {
+            return extract(tree, scratch);
+        }
+    }
+
+    private Path extract(CatalogueTree tree, Path scratch) throws IOException {
+        var target = Files.createTempDirectory(scratch, "extracted");
+        var findings = new ConcurrentLinkedQueue<String>();
+        new Extraction(store, tree, target, new Extraction.Listener() {
+            @Override
+            public void found(Extraction.Finding finding, Path path, String why) {
+                findings.add(finding + " " + path + ": " + why);
+            }
+
+            @Override
+            public void progress(Extraction.Summary summary) {}
+        }).run(List.of());
+        assertThat(findings).isEmpty();
+        return target;
     }
 
     public StatMoreReply stat(String name) throws IOException {

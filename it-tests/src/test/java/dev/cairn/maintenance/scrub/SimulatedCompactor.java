@@ -1,12 +1,16 @@
 package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.proto.CompactionRound;
 import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.replication.io.Waiting;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.client.MountClient;
 import dev.cairn.transaction.mount.MountStatus;
 import dev.cairn.transaction.mount.Submitter;
+import java.util.ArrayDeque;
+import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.function.Supplier;
 
@@ -23,6 +27,16 @@ public final class SimulatedCompactor {
         compactor = new Compactor(view, Runnable::run, _ -> moved.run());
         this.fibers = fibers;
         this.moved = moved;
+    }
+
+    /// Moves these parts of a file as a round would, on a volume that has no rounds.
+    public static void move(MountClient mount, long ino, List<Mapping> parts) {
+        var view = new ScrubView(mount, mount::status, mount.reading(), Waiting.SYSTEM, () -> false);
+        var compactor = new Compactor(view, Runnable::run, _ -> {});
+        for (var left = new ArrayDeque<>(parts); !left.isEmpty(); ) {
+            compactor.moveNext(ino, left);
+        }
+        view.close();
     }
 
     public void tick() {

@@ -190,7 +190,7 @@ final class Compactor {
         }
     }
 
-    private void moveNext(long ino, Deque<Mapping> parts) {
+    void moveNext(long ino, Deque<Mapping> parts) {
         var part = parts.removeFirst();
         try {
             long doneBlocks = part.unwritten() ? live.moveUnwritten(ino, part)
