@@ -11,8 +11,9 @@ RUN apt-get update \
 
 FROM tools AS package
 COPY . /src
-RUN /src/deploy/package --out /packages deb
-RUN sha256sum /packages/*.deb >/packages/package.sha256
+# The package is unpacked here. Installing it in the last stage would need BuildKit, and a slim image's dpkg would drop the manual.
+# A layer keeps only whole seconds, and an AOT cache is valid only with its JAR's exact time. dpkg-deb gives the JAR such a time.
+RUN /src/deploy/package --out /packages deb && dpkg-deb --extract /packages/*.deb /image
 
 FROM $BASE
 RUN apt-get update \
@@ -20,12 +21,8 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/*
 # Debian's certificate authorities, for tiers in S3.
 COPY --from=tools /etc/ssl/certs/java/cacerts /etc/ssl/certs/java/cacerts
-# Podman's cache does not look into a bind mount. Without this line, a second build would install the first build's package.
-COPY --from=package /packages/package.sha256 /usr/share/doc/cairn/
-# A layer keeps only whole seconds, and an AOT cache is valid only with its JAR's exact time. dpkg gives the JAR such a time.
-RUN --mount=type=bind,from=package,source=/packages,target=/packages \
-    dpkg -i /packages/*.deb \
-    && cairn prepare \
+COPY --from=package /image/usr /usr
+RUN cairn prepare \
     && for cache in /usr/lib/cairn/cairn-node.aot /usr/lib/cairn/cairn-node.command.aot; do \
         test -s $cache || { cat $cache.log; exit 1; }; done \
     && rm -rf /var/lib/cairn /run/cairn /tmp/*
