@@ -15,7 +15,7 @@ services:
     pid: host
     devices: ["/dev/fuse:/dev/fuse"]
     cap_add: [SYS_ADMIN, SYS_PTRACE, DAC_READ_SEARCH]
-    security_opt: ["apparmor=unconfined"]
+    security_opt: ["apparmor=unconfined", "label=disable"]
     volumes:
       # This is no named volume, so that `docker compose down --volumes` cannot delete the files.
       - ${CAIRN_DATA:-/srv/cairn}:/var/lib/cairn
@@ -25,20 +25,23 @@ services:
     restart: unless-stopped
 
   prometheus:
-    image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}
+    image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.13.5}
     command:
       - --config.file=/etc/prometheus/prometheus.yml
       - --storage.tsdb.path=/prometheus
-      - --web.listen-address=127.0.0.1:9090
+      # Cockpit has this port too.
+      - --web.listen-address=127.0.0.1:${PROMETHEUS_PORT:-9090}
     network_mode: host
     volumes:
-      - ../prometheus:/etc/prometheus:ro
+      # Under SELinux, z gives the files a label that containers may read.
+      - ../prometheus:/etc/prometheus:ro,z
       - prometheus:/prometheus
     restart: unless-stopped
 
   grafana:
-    image: ${GRAFANA_IMAGE:-grafana/grafana:12.1.0}
+    image: ${GRAFANA_IMAGE:-grafana/grafana:12.4.15}
     environment:
+      PROMETHEUS_PORT: ${PROMETHEUS_PORT:-9090}
       GF_SERVER_HTTP_ADDR: 127.0.0.1
       # Every user of the host may look, as on the node's own page. There is no administrator with a default password.
       GF_AUTH_ANONYMOUS_ENABLED: "true"
@@ -46,9 +49,9 @@ services:
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/cairn/cairn.json
     network_mode: host
     volumes:
-      - ../grafana:/etc/grafana/cairn:ro
-      - ./grafana-dashboards.yaml:/etc/grafana/provisioning/dashboards/cairn.yaml:ro
-      - ./grafana-datasource.yaml:/etc/grafana/provisioning/datasources/cairn.yaml:ro
+      - ../grafana:/etc/grafana/cairn:ro,z
+      - ./grafana-dashboards.yaml:/etc/grafana/provisioning/dashboards/cairn.yaml:ro,z
+      - ./grafana-datasource.yaml:/etc/grafana/provisioning/datasources/cairn.yaml:ro,z
     restart: unless-stopped
 
 volumes:

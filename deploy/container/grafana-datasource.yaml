@@ -3,5 +3,6 @@ datasources:
   - name: Prometheus
     type: prometheus
     access: proxy
-    url: http://127.0.0.1:9090
+    # compose.yaml sets this variable.
+    url: http://127.0.0.1:$PROMETHEUS_PORT
     isDefault: true
