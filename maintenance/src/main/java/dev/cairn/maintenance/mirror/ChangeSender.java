@@ -47,6 +47,7 @@ final class ChangeSender implements AutoCloseable {
     private final Set<Long> lacking;
     private final Set<Long> skipped;
     private @Nullable SnapshotTree base;
+    private @Nullable SnapshotTree unchangedSince;
     private long moves;
 
     ChangeSender(SnapshotTree now, List<UnreadableFile> lacking, List<UnreadableFile> skipped, FrameWriter out) {
@@ -56,7 +57,9 @@ final class ChangeSender implements AutoCloseable {
         this.out = out;
     }
 
-    void sendAll() throws IOException {
+    /// @param earlier if not null, the files that have not changed since this snapshot are marked
+    void sendAll(@Nullable SnapshotTree earlier) throws IOException {
+        unchangedSince = earlier;
         sendTree(now.top, "");
     }
 
@@ -167,11 +170,18 @@ final class ChangeSender implements AutoCloseable {
         if (!linkTarget.equals(path)) {
             write(entry.setOrigin(MirrorEntry.Origin.LINKED).setLinkTo(TreePaths.bytes(linkTarget)));
         } else if (file.status().type() == HeldFile.REGULAR) {
-            write(entry.setVersion(version(stat)));
+            write(entry.setVersion(version(stat)).setUnchangedFrom(unchangedFrom(stat)));
             new ChangedRanges(now.view, stat, out).sendAll();
         } else {
             write(entry);
         }
+    }
+
+    private ByteString unchangedFrom(StatMoreReply stat) throws IOException {
+        var earlier = unchangedSince;
+        var name = earlier == null ? null : earlier.findName(stat.getIno(), _ -> true);
+        return earlier == null || name == null || !ContentsStamp.of(earlier.view.stat(stat.getIno())).equals(ContentsStamp.of(stat))
+                ? ByteString.EMPTY : TreePaths.bytes(name);
     }
 
     /// A name that the mirror has already, or else the first new one.

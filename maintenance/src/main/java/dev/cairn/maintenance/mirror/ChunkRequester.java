@@ -69,7 +69,6 @@ final class ChunkRequester {
                     announce(new EndOfFile(transfer, request(transfer, plan, staged, basis)));
                 }
             }
-            out.sendEnd();
         } finally {
             // The receiver hears of a failure only after the answers that it was told to expect.
             out.flush();

@@ -90,7 +90,9 @@ final class ContentFetcher {
                     case ChunkRequester.EndOfFile end -> finish(end);
                 };
             } catch (IOException e) {
-                throw new IOException("while fetching " + TreePaths.shown(next.transfer().path()) + ": " + FileHandle.reason(e), e);
+                var why = FileHandle.reason(e);
+                throw new IOException("while fetching " + TreePaths.shown(next.transfer().path()) + ": " + why
+                        + (why.contains("quota") ? "; raise the quota here, or delete the new files at the source" : ""), e);
             }
             observer.progress(PullObserver.Step.FETCHING, doneBytes, totalBytes);
         }

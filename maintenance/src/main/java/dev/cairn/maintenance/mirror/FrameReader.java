@@ -3,6 +3,7 @@ package dev.cairn.maintenance.mirror;
 import com.google.protobuf.UnsafeByteOperations;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
+import dev.cairn.text.Ages;
 import java.io.BufferedInputStream;
 import java.io.Closeable;
 import java.io.DataInputStream;
@@ -10,6 +11,7 @@ import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.Objects;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -20,9 +22,15 @@ final class FrameReader implements Closeable {
     private final DataInputStream in;
     private @Nullable MirrorFrame ahead;
     private long bytes;
+    private @Nullable Duration waitMax;
 
     FrameReader(InputStream in) {
         this.in = new DataInputStream(new BufferedInputStream(in, FrameWriter.BUFFER_BYTES));
+    }
+
+    /// From now on, a wait for a frame fails in the end even though keepalives arrive.
+    void limitWait(Duration limit) {
+        waitMax = limit;
     }
 
     /// Takes the next frame only if it is of this kind. A failure of the other side is thrown.
@@ -62,6 +70,17 @@ final class FrameReader implements Closeable {
     }
 
     private MirrorFrame read() throws IOException {
+        long beganNanos = System.nanoTime();
+        var frame = readAny();
+        for (; frame.hasKeepalive(); frame = readAny()) {
+            if (waitMax != null && System.nanoTime() - beganNanos >= waitMax.toNanos()) {
+                throw new IOException("the source has read nothing for " + Ages.text(waitMax) + ": see whether its tier's agent runs");
+            }
+        }
+        return frame;
+    }
+
+    private MirrorFrame readAny() throws IOException {
         MirrorFrame frame;
         try {
             int length = in.readInt();

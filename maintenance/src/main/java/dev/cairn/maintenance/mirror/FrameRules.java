@@ -76,7 +76,7 @@ final class FrameRules {
                 checkPath(read.getPath());
             }
             case SCANNED -> checkPath(frame.getScanned().getPath());
-            case CHUNK, END, DONE, FAILURE -> { }
+            case CHUNK, END, DONE, FAILURE, KEEPALIVE -> { }
             case BODY_NOT_SET -> require(false, "a message is of an unknown kind");
         }
     }
@@ -85,6 +85,7 @@ final class FrameRules {
         checkPath(entry.getPath());
         checkPath(entry.getLinkTo());
         checkPath(entry.getBasis());
+        checkPath(entry.getUnchangedFrom());
         checkWord(entry.getVersion());
         var file = entry.getMetadata();
         int type = Metadata.type(file);

@@ -33,7 +33,7 @@ final class FrameWriter {
         return (int) crc.getValue();
     }
 
-    void write(MirrorFrame.Builder frame) throws IOException {
+    synchronized void write(MirrorFrame.Builder frame) throws IOException {
         var message = frame.build();
         int length = message.getSerializedSize();
         if (length > FrameRules.FRAME_BYTES_MAX) {
@@ -58,11 +58,11 @@ final class FrameWriter {
         send(MirrorFrame.newBuilder().setEnd(true));
     }
 
-    void flush() throws IOException {
+    synchronized void flush() throws IOException {
         out.flush();
     }
 
-    long bytes() {
+    synchronized long bytes() {
         return bytes;
     }
 }

@@ -61,6 +61,13 @@ final class MetadataWriter {
         }
     }
 
+    /// The opposite of [#defer]: the attributes that the source has sent for a file of the mirror.
+    static FileMetadata withDeferred(HeldFile file, FileMetadata present) throws IOException {
+        var value = file.xattr(DEFERRED);
+        var deferred = value == null ? FileMetadata.getDefaultInstance() : FileMetadata.parseFrom(value);
+        return present.toBuilder().setProject(deferred.getProject()).setRetainedUntil(deferred.getRetainedUntil()).build();
+    }
+
     static void defer(HeldFile file, FileMetadata wanted, boolean isNew) throws IOException {
         var deferred = FileMetadata.newBuilder().setProject(wanted.getProject()).setRetainedUntil(wanted.getRetainedUntil()).build();
         var value = deferred.getSerializedSize() == 0 ? null : ByteBuffer.wrap(deferred.toByteArray());

@@ -26,6 +26,10 @@ public final class MirrorRules {
     static final int SKIPPED_MAX = 500;
     static final int DAILY_SNAPSHOTS_MAX = 2000;
     static final Duration RATIONED_EVERY = Duration.ofMinutes(30);
+    /// The clocks of a volume's machines may differ so much.
+    private static final Duration CLOCK_SKEW_MAX = Duration.ofMinutes(5);
+    /// The shipped timer's pulls begin at least 50 minutes apart.
+    private static final Duration COMPARE_FOR_MAX = Duration.ofMinutes(40);
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9][A-Za-z0-9_-]{0,31}");
     private static final String RECORD_PREFIX = "cairn.hide.mirror.";
     private static final long DAY_SECONDS = Duration.ofDays(1).toSeconds();
@@ -77,7 +81,8 @@ public final class MirrorRules {
 
     /// No warning covers the snapshot of a verification, so the mirror cannot keep that for ever.
     static boolean isPinned(SnapshotInfo snapshot, String verifying, long nowSeconds) {
-        return snapshot.getName().equals(verifying) && nowSeconds - snapshot.getCreatedSeconds() <= AGE_LIMIT_MAX.toSeconds();
+        return snapshot.getName().equals(verifying)
+                && Math.abs(nowSeconds - snapshot.getCreatedSeconds()) <= AGE_LIMIT_MAX.toSeconds();
     }
 
     /// Snapshots expire by their count, so neither a long outage nor a jump of the clock empties the list.
@@ -89,7 +94,7 @@ public final class MirrorRules {
         var days = new HashSet<Long>();
         int count = 0;
         for (var snapshot : all.reversed()) {
-            if (SnapshotKind.PULLED.includes(snapshot, record.getName())) {
+            if (SnapshotKind.PULLED.includes(snapshot, record.getName()) && snapshot.getNr() >= record.getFirstNr()) {
                 boolean isDaily = days.add(snapshot.getCreatedSeconds() / DAY_SECONDS) && days.size() <= record.getKeepDaily();
                 if (++count > record.getKeepLast() && !isDaily && !needed.contains(snapshot.getNr())) {
                     expired.add(snapshot.getName());
@@ -99,13 +104,41 @@ public final class MirrorRules {
         return expired;
     }
 
+    /// How long a pull may take, if it has files to compare. The comparison must not make the mirror fall behind.
+    static Duration compareFor(MirrorRecord record) {
+        return Duration.ofSeconds(Math.min(COMPARE_FOR_MAX.toSeconds(), record.getWarnAfterSec() / 3));
+    }
+
+    /// The later rounds have only the files that were postponed.
+    static int comparedPercent(MirrorMoment moment) {
+        var progress = moment.getComparison();
+        long percent = progress.getRound() > 1 ? 99
+                : 100 * (progress.getDone() - progress.getPostponed()) / Math.max(1, progress.getFiles());
+        return moment.getCompared() ? 100 : Math.clamp(percent, 0, 99);
+    }
+
+    /// A moment in the future has no known age. It counts as overdue, so that everything which watches the age warns.
     public static MirrorSummary summary(MirrorRecord record, long nowSeconds) {
         var whole = newestWhole(record);
-        return MirrorSummary.newBuilder().setName(record.getName()).setRole(isTarget(record) ? "target" : "source")
+        long age = nowSeconds - (whole.getCreatedSec() != 0 ? whole.getCreatedSec() : record.getSinceSec());
+        boolean isInFuture = age < -CLOCK_SKEW_MAX.toSeconds();
+        var summary = MirrorSummary.newBuilder().setName(record.getName()).setRole(isTarget(record) ? "target" : "source")
                 .setMomentSec(whole.getCreatedSec()).setAgeLimitSeconds(record.getWarnAfterSec())
-                .setAgeSeconds(Math.max(0, nowSeconds - (whole.getCreatedSec() != 0 ? whole.getCreatedSec() : record.getSinceSec())))
+                .setAgeSeconds(isInFuture ? record.getWarnAfterSec() + 1 : Math.max(0, age)).setMomentInFuture(isInFuture)
                 .setSnapshot(isTarget(record) ? whole.getLocalSnapshot() : record.getHeld().getSnapshot())
-                .setSkippedFiles(record.getHeld().getSkippedCount()).build();
+                .setSkippedFiles(record.getHeld().getSkippedCount());
+        if (isTarget(record) && record.hasHeld() && !record.getHeld().getCompared()) {
+            summary.setUncompared(true).setComparedPercent(comparedPercent(record.getHeld()));
+            if (!record.getHeld().getComparison().getProblem().isEmpty()) {
+                summary.setComparisonProblem(record.getHeld().getComparison().getProblem());
+            }
+        }
+        return summary.build();
+    }
+
+    /// Both sites know a mirror by its name and its token, and a new directory has a new token.
+    public static String startOver(String name) {
+        return "to start over, run 'cairn mirror forget %s DIR' here, and the same for the source's mount at the source".formatted(name);
     }
 
     public static boolean isBehind(MirrorSummary mirror) {

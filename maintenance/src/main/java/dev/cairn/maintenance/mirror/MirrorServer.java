@@ -1,5 +1,6 @@
 package dev.cairn.maintenance.mirror;
 
+import dev.cairn.block.Worker;
 import dev.cairn.maintenance.compare.ContentDigest;
 import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.maintenance.compare.TreeScan;
@@ -40,13 +41,18 @@ public final class MirrorServer {
     /// @param served the directory as the command line names it
     /// @param advice completes the commands in a message
     public boolean serve(String served, UnaryOperator<String> advice) throws IOException {
+        var keepalives = new Worker("mirror-keepalive", WatchedLink.KEEPALIVE_EVERY, this::sendKeepalive);
         try {
             // After the greeting, the other side would record its directory as a mirror.
             requireNoMirror();
             out.send(MirrorFrame.newBuilder().setHello(MirrorFrame.Hello.newBuilder().setProtocol(FrameRules.PROTOCOL)
-                    .setFsid(volume.fsid()).setServed(TreePaths.bytes(served)).setPath(TreePaths.bytes(path))));
+                    .setFsid(volume.fsid()).setServed(TreePaths.bytes(served)).setPath(TreePaths.bytes(path))
+                    .setExactRanges(true).setSendsKeepalives(true)));
             var first = in.expect(MirrorFrame.BodyCase.BEGIN);
             var begin = first.getBegin();
+            if (begin.getAcceptsKeepalives()) {
+                keepalives.startAfter(WatchedLink.KEEPALIVE_EVERY);
+            }
             if (begin.hasVerify()) {
                 verify(begin);
             } else {
@@ -57,7 +63,15 @@ public final class MirrorServer {
         } catch (IOException e) {
             out.send(MirrorFrame.newBuilder().setFailure(advice.apply(Reason.of(e))));
             return false;
+        } finally {
+            keepalives.close(WatchedLink.KEEPALIVE_EVERY);
         }
+    }
+
+    /// A long diff or a tier may keep the mirror waiting, but a volume whose node or server hangs must not.
+    private void sendKeepalive() throws IOException {
+        volume.newestSnapshotNr();
+        out.send(MirrorFrame.newBuilder().setKeepalive(true));
     }
 
     /// A copy of a mirror would lack the projects, the retention and the top's owner, and might catch a plan half applied.
@@ -108,7 +122,7 @@ public final class MirrorServer {
                 .setPending(MirrorMoment.newBuilder().setSnapshot(name).setCreatedSec(Instant.now().getEpochSecond())).build());
         volume.deleteSourceSnapshots(begin.getName(), snapshot -> snapshot.getName().equals(record.getHeld().getSnapshot())
                 || MirrorRules.isPinned(snapshot, verifying, Instant.now().getEpochSecond()));
-        var baseInfo = begin.getListAll() ? null : volume.snapshot(record.getHeld().getSnapshot());
+        var baseInfo = begin.getListAll() && !begin.getMarksUnchanged() ? null : volume.snapshot(record.getHeld().getSnapshot());
         var offer = MirrorFrame.Offer.newBuilder().setSnapshot(name);
         try (var now = new SnapshotTree(volume, volume.createSnapshot(name), path);
              var base = baseInfo == null ? null : new SnapshotTree(volume, baseInfo, path)) {
@@ -117,10 +131,11 @@ public final class MirrorServer {
                 update(begin, name, known -> known.setPending(known.getPending().toBuilder().addAllSkipped(offer.getSkippedList())));
             }
             var comparable = base != null && base.ino() == now.ino() ? base : null;
-            out.send(MirrorFrame.newBuilder().setOffer(offer.setListsAll(comparable == null).setCaveat(now.info.getCaveat())));
+            boolean listsAll = comparable == null || begin.getListAll();
+            out.send(MirrorFrame.newBuilder().setOffer(offer.setListsAll(listsAll).setCaveat(now.info.getCaveat())));
             try (var changes = new ChangeSender(now, begin.getLackingList(), offer.getSkippedList(), out)) {
-                if (comparable == null) {
-                    changes.sendAll();
+                if (comparable == null || listsAll) {
+                    changes.sendAll(comparable);
                 } else {
                     changes.sendSince(comparable, volume);
                 }

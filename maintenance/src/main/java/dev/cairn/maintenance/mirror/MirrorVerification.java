@@ -25,8 +25,7 @@ public final class MirrorVerification {
     /// @param below a directory of the mirror, or empty for all of it
     public static TreesCompared run(MirrorVolume volume, String path, String below, boolean recalls, Dialer dialer, Comparison comparison)
             throws IOException {
-        try (var target = new MirrorTarget(volume, path)) {
-            target.load();
+        try (var target = MirrorTarget.inspect(volume, path)) {
             while (true) {
                 // A pull records its moment before it looks for a pin. So either it sees this pin, or the record has changed by now.
                 var moment = target.record().getHeld();
@@ -47,14 +46,17 @@ public final class MirrorVerification {
         if (snapshot == null) {
             throw new IOException("the mirror has no snapshot of a finished pull: pull, and verify again");
         }
-        target.requireUnchanged("a pull with --resync takes them back");
+        new ForeignChanges(target).requireNoneWhileIdle("a pull with --resync takes them back");
         var source = SourceAddress.parse(record.getSource());
-        try (var link = dialer.connect(source); var tree = target.in(snapshot, below);
+        try (var link = new WatchedLink(dialer.connect(source)); var tree = target.in(snapshot, below);
              var scan = new TreeScan(tree.top, recalls, TreeScan.JOBS_DEFAULT)) {
             var in = new FrameReader(link.input());
-            source.greet(in, target, false);
+            if (!source.greet(in, target, false).getSendsKeepalives()) {
+                link.limitSilence(MirrorRules.AGE_LIMIT_MAX);    // version 0.7 is silent while it reads a file
+            }
             new FrameWriter(link.output()).send(MirrorFrame.newBuilder().setBegin(MirrorFrame.Begin.newBuilder().setName(record.getName())
                     .setToken(target.staging.token()).setBase(record.getHeld().getSnapshot()).setWarnAfterSec(record.getWarnAfterSec())
+                    .setAcceptsKeepalives(true)
                     .setVerify(MirrorFrame.Verify.newBuilder().setBelow(TreePaths.bytes(below)).setRecall(recalls))));
             return comparison.run(
                     () -> in.poll(MirrorFrame.BodyCase.END) != null ? null : in.expect(MirrorFrame.BodyCase.SCANNED).getScanned(),

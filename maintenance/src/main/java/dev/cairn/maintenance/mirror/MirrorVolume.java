@@ -22,6 +22,7 @@ import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotNodes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -60,6 +61,13 @@ public final class MirrorVolume implements AutoCloseable {
         live.ask(AdminRequest.newBuilder().setSyncMount(SyncMount.getDefaultInstance()));
         if (live.statVolume().getRid() != identity.getRid()) {
             throw new IOException("the mount has registered anew, and may have lost changes: repeat the command");
+        }
+    }
+
+    /// For a command that changes the volume, and for its dry run.
+    public void requireWritable() throws IOException {
+        if (Files.getFileStore(root).isReadOnly()) {
+            throw new IOException(root + " is mounted read-only: use a writable mount");
         }
     }
 
@@ -207,6 +215,7 @@ public final class MirrorVolume implements AutoCloseable {
             try (var staging = new StagingArea(this, record.getDir())) {
                 staging.lock();
                 staging.clear();
+                staging.clearComparison();
                 endPulls(record.getName());
                 write(record, null);
             }

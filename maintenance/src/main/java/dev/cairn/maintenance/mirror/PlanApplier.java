@@ -11,9 +11,11 @@ import dev.cairn.maintenance.compare.ExtentMap;
 import dev.cairn.maintenance.compare.FileHandle;
 import dev.cairn.maintenance.compare.Metadata;
 import dev.cairn.maintenance.compare.TreePaths;
+import dev.cairn.maintenance.compare.TreeWalk;
 import dev.cairn.proto.FileMetadata;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
+import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -23,6 +25,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.function.Predicate;
 import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
 
 /// Carries a stored plan out, without the source. Each of the two phases can be repeated until the next one has begun.
 @NullMarked
@@ -41,6 +44,10 @@ final class PlanApplier implements AutoCloseable {
     /// From staged files to the offset up to which they have been copied.
     private final Map<Path, Long> copied = new HashMap<>();
     private long copiedBytes;
+    private @Nullable IOException firstFailure;
+    /// The directory that got the last name, and whether it passes a retention on.
+    private @Nullable String lastParent;
+    private boolean isLastParentRetained;
 
     PlanApplier(MirrorTarget target, PullObserver observer) throws IOException {
         this.target = target;
@@ -51,7 +58,7 @@ final class PlanApplier implements AutoCloseable {
 
     /// Takes away the names that go or move. Every new name is free afterwards, so swaps and cycles need no special case.
     void detach() throws IOException {
-        Files.createDirectories(target.staging.moving(0).getParent());
+        var moving = target.staging.dir.resolve(StagingArea.MOVING);
         try (var plan = target.staging.readPlan()) {
             long done = 0;
             for (MirrorFrame frame; (frame = plan.find(MirrorFrame.BodyCase.DETACH)) != null; ) {
@@ -61,6 +68,9 @@ final class PlanApplier implements AutoCloseable {
                     if (move == 0) {
                         tree.remove(path);
                     } else if (!Files.exists(target.staging.moving(move), NOFOLLOW_LINKS)) {
+                        if (Files.notExists(moving)) {
+                            Files.createDirectory(moving);
+                        }
                         requireDone(TreeCalls.rename(tree.locate(path), target.staging.moving(move), false), path);
                     }
                 } catch (IOException e) {
@@ -72,14 +82,19 @@ final class PlanApplier implements AutoCloseable {
     }
 
     /// A link's target may come later in the plan, and each new name changes its directory's mtime. So it takes three passes.
+    /// They go on after a failure, so that renamed files get their names back, and one user's quota keeps no other files out.
     void attach() throws IOException {
         forEachEntry(PullObserver.Step.ATTACHING, _ -> true, (entry, path, _) -> place(entry, path));
         forEachEntry(PullObserver.Step.ATTACHING, entry -> entry.getOrigin() == MirrorEntry.Origin.LINKED, (entry, path, _) -> {
             try (var file = tree.open(TreePaths.text(entry.getLinkTo()), Metadata.type(entry.getMetadata()))) {
                 requireDone(file.linkAt(tree.locate(path)), path);
             }
+            liftInheritedRetention(path);
         });
         forEachEntry(PullObserver.Step.PATCHING, entry -> entry.getOrigin() != MirrorEntry.Origin.LINKED, this::update);
+        if (firstFailure != null) {
+            throw firstFailure;
+        }
     }
 
     private void forEachEntry(PullObserver.Step step, Predicate<MirrorEntry> wanted, Action action) throws IOException {
@@ -91,7 +106,7 @@ final class PlanApplier implements AutoCloseable {
                     try {
                         action.apply(entry, path, plan);
                     } catch (IOException e) {
-                        throw about(path, e);
+                        firstFailure = firstFailure != null ? firstFailure : about(path, e);
                     }
                     observer.progress(step, ++done, 0);
                 }
@@ -99,10 +114,35 @@ final class PlanApplier implements AutoCloseable {
         }
     }
 
-    private static IOException about(String path, IOException e) {
+    private IOException about(String path, IOException e) {
         return e instanceof TreeMismatch ? e
-                : new IOException("cannot update %s: %s; remove the cause, and repeat the command"
-                        .formatted(TreePaths.shown(path), FileHandle.reason(e)), e);
+                : new IOException("cannot update %s: %s; %s".formatted(TreePaths.shown(path), FileHandle.reason(e), remedy(path, e)), e);
+    }
+
+    private String remedy(String path, IOException failure) {
+        try {
+            if (FileHandle.reason(failure).contains(HeldFile.reason(Libc.EPERM)) && hasRetained(path)) {
+                return target.retained(path);
+            }
+        } catch (IOException e) {
+            failure.addSuppressed(e);
+        }
+        return "remove the cause here or the file at the source, and pull again";
+    }
+
+    /// A directory cannot be removed while a file below it is retained.
+    private boolean hasRetained(String path) throws IOException {
+        try (var top = tree.open(path); var walk = new TreeWalk(top, path)) {
+            do {
+                if (target.volume.live.stat(walk.file().status().ino()).getRetained() != 0) {
+                    return true;
+                }
+                if (walk.file().isDirectory()) {
+                    walk.enter();
+                }
+            } while (walk.advance());
+            return false;
+        }
     }
 
     /// A name that exists already is the work of an interrupted attempt.
@@ -131,6 +171,29 @@ final class PlanApplier implements AutoCloseable {
                 }
             }
             case LINKED, UNRECOGNIZED -> { }
+        }
+        if (entry.getOrigin() == MirrorEntry.Origin.NEW || entry.getOrigin() == MirrorEntry.Origin.MOVED) {
+            liftInheritedRetention(path);
+        }
+    }
+
+    /// A mirror that was once promoted, or a source, has retained directories. An hour after a file gets a name in one, no pull could
+    /// change that file any more. Until then, even a volume with `--compliance` lets the retention go.
+    private void liftInheritedRetention(String path) throws IOException {
+        var parent = TreePaths.parent(path);
+        if (!parent.equals(lastParent)) {
+            isLastParentRetained = stat(parent).getRetainedUntil() != 0;
+            lastParent = parent;
+        }
+        var file = isLastParentRetained && !path.isEmpty() ? stat(path) : StatMoreReply.getDefaultInstance();
+        if (file.getRetainedUntil() != 0 && file.getRetained() == 0) {
+            target.setRetention(file.getIno(), 0);
+        }
+    }
+
+    private StatMoreReply stat(String path) throws IOException {
+        try (var file = tree.open(path)) {
+            return target.volume.live.stat(file.status().ino());
         }
     }
 

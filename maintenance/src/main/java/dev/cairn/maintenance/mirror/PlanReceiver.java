@@ -1,7 +1,9 @@
 package dev.cairn.maintenance.mirror;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.ContentsStamp;
 import dev.cairn.linux.HeldFile;
+import dev.cairn.maintenance.compare.ExtentMap;
 import dev.cairn.maintenance.compare.Metadata;
 import dev.cairn.maintenance.compare.SpillMap;
 import dev.cairn.maintenance.compare.TreePaths;
@@ -12,6 +14,7 @@ import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.MirrorPulled;
 import java.io.IOException;
 import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
 
 /// Stores the source's description as the plan. A list of all files is first matched with what the target has at the same paths.
 @NullMarked
@@ -20,11 +23,19 @@ final class PlanReceiver {
     private final FrameReader in;
     private final FrameWriter plan;
     private final MirrorPulled.Builder counts;
+    private final @Nullable SnapshotTree held;
+    private final boolean isExact;
     private FileMetadata top = FileMetadata.getDefaultInstance();
     private long dataBytes;
     private boolean walking;
+    private boolean trustsHeld;
 
-    PlanReceiver(MirrorTarget target, FrameReader in, FrameWriter plan, MirrorPulled.Builder counts) {
+    /// @param held has the files that the source may mark as unchanged; null if the mirror has not asked for that
+    /// @param isExact whether a changed file differs only in the ranges that the source sends
+    PlanReceiver(MirrorTarget target, FrameReader in, FrameWriter plan, MirrorPulled.Builder counts, @Nullable SnapshotTree held,
+            boolean isExact) {
+        this.held = held;
+        this.isExact = isExact;
         this.target = target;
         this.in = in;
         this.plan = plan;
@@ -40,12 +51,18 @@ final class PlanReceiver {
         return dataBytes;
     }
 
+    /// Whether some contents are neither fetched nor compared, because the held moment has them.
+    boolean trustsHeld() {
+        return trustsHeld;
+    }
+
     void receive(boolean listsAll, PullObserver observer) throws IOException {
         for (MirrorFrame frame; !listsAll && (frame = in.poll(MirrorFrame.BodyCase.DETACH)) != null; ) {
             store(frame.getDetach());
         }
         walking = listsAll;
-        try (var walk = new TreeWalk(target.top, ""); var claims = new SpillMap()) {
+        trustsHeld = !listsAll;
+        try (var walk = new TreeWalk(target.top, ""); var claims = new SpillMap(); var tree = new ConfinedTree(target.top)) {
             var previous = "";
             for (long count = 0; count == 0 || in.poll(MirrorFrame.BodyCase.END) == null; count++) {
                 var entry = in.expect(MirrorFrame.BodyCase.ENTRY).getEntry();
@@ -58,7 +75,9 @@ final class PlanReceiver {
                 while (walking && TreePaths.ORDER.compare(walk.path(), path) < 0) {
                     remove(walk);
                 }
-                store(walking && walk.path().equals(path) ? match(entry, walk, claims) : entry);
+                var stored = walking && walk.path().equals(path) ? match(entry, walk, claims) : entry;
+                store(stored);
+                receiveRanges(entry, !stored.getVersion().isEmpty(), isExact || entry.getBasis().isEmpty() ? null : basisOf(entry, tree));
                 observer.progress(PullObserver.Step.LISTING, count, 0);
             }
             while (walking) {
@@ -81,8 +100,29 @@ final class PlanReceiver {
         if (walk.file().isDirectory()) {
             walk.enter();
         }
+        var kept = entry.toBuilder().setOrigin(MirrorEntry.Origin.KEPT).setBasis(entry.getPath());
+        if (isUnchangedOnBothSides(entry, walk.file())) {
+            kept.clearVersion();
+            trustsHeld = true;
+        }
         walking = walk.advance();
-        return entry.toBuilder().setOrigin(MirrorEntry.Origin.KEPT).setBasis(entry.getPath()).build();
+        return kept.build();
+    }
+
+    /// So the repair after an abandoned plan does not read the whole archive.
+    private boolean isUnchangedOnBothSides(MirrorEntry entry, HeldFile file) throws IOException {
+        long ino = file.status().ino();
+        if (held == null || entry.getUnchangedFrom().isEmpty()
+                || held.findName(ino, TreePaths.text(entry.getUnchangedFrom())::equals) == null) {
+            return false;
+        }
+        return ContentsStamp.of(held.view.stat(ino)).equals(ContentsStamp.of(target.volume.live.stat(ino)));
+    }
+
+    private DataRanges basisOf(MirrorEntry entry, ConfinedTree tree) throws IOException {
+        try (var file = tree.open(TreePaths.text(entry.getBasis()), HeldFile.REGULAR)) {
+            return new DataRanges(new ExtentMap(target.volume.live, file.status().ino(), file.status().bytes()), plan);
+        }
     }
 
     /// @param claims from each of the target's inodes with several names to the path of the one source file that it will be
@@ -114,12 +154,26 @@ final class PlanReceiver {
             case MOVED -> counts.setMoved(counts.getMoved() + 1);
             case KEPT, UNRECOGNIZED -> { }
         }
+    }
+
+    /// @param basis adds the rest of the file to the source's ranges; null if those are exact
+    private void receiveRanges(MirrorEntry entry, boolean areNeeded, @Nullable DataRanges basis) throws IOException {
+        long size = entry.getMetadata().getSize();
         long end = 0;
         for (MirrorFrame.Range range; (range = in.nextRange()) != null; end = range.getTo()) {
-            FrameRules.require(!entry.getVersion().isEmpty() && range.getFrom() >= end && range.getTo() <= entry.getMetadata().getSize(),
+            FrameRules.require(!entry.getVersion().isEmpty() && range.getFrom() >= end && range.getTo() <= size,
                     "a range does not fit its file");
-            plan.write(MirrorFrame.newBuilder().setRange(range));
-            dataBytes += range.getHole() ? 0 : range.getTo() - range.getFrom();
+            if (basis != null) {
+                basis.add(end, range.getFrom(), Long.MAX_VALUE);
+            }
+            if (areNeeded) {
+                plan.write(MirrorFrame.newBuilder().setRange(range));
+                dataBytes += range.getHole() ? 0 : range.getTo() - range.getFrom();
+            }
+        }
+        if (basis != null) {
+            basis.add(end, size, Long.MAX_VALUE);
+            dataBytes += basis.bytes();
         }
     }
 }

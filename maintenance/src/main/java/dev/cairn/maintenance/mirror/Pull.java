@@ -11,8 +11,8 @@ import dev.cairn.proto.MirrorPulled;
 import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.UnreadableFile;
+import dev.cairn.text.Ages;
 import dev.cairn.text.Reason;
-import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
@@ -31,7 +31,9 @@ public final class Pull {
             MirrorRecord.newBuilder().setWarnAfterSec(Duration.ofDays(1).toSeconds()).setKeepLast(24).setKeepDaily(30).build();
     /// A pull that meets unreadable files begins again without them. A tier that comes and goes must not keep it busy for ever.
     private static final int ATTEMPTS_MAX = 3;
-    private static final String RESYNC = "--resync keeps the present files in a snapshot, and makes the directory equal to the source";
+    /// Version 0.7 sends no keepalives, and is silent while it compares two snapshots or waits for a tier.
+    private static final Duration OLD_SOURCE_SILENCE_MAX = Duration.ofHours(6);
+    static final String RESYNC = "--resync keeps the present files in a snapshot, and makes the directory equal to the source";
 
     /// What is null stays as the mirror has recorded it. So a pull by hand expires nothing that the timer's pulls keep.
     public record Options(SourceAddress source, @Nullable String name, boolean resync, boolean skipsUnreadable,
@@ -42,28 +44,44 @@ public final class Pull {
     private final Options options;
     private final PullObserver observer;
     private final MirrorPulled.Builder result = MirrorPulled.newBuilder();
+    private final ForeignChanges foreign;
+    private final FormerFiles formerFiles;
+    private final long beganNanos = System.nanoTime();
     private List<UnreadableFile> skippable = List.of();
+    private @Nullable Duration compareFor;
 
     public Pull(MirrorTarget target, Options options, PullObserver observer) {
         this.target = target;
         this.options = options;
         this.observer = observer;
         volume = target.volume;
+        foreign = new ForeignChanges(target);
+        formerFiles = new FormerFiles(target, observer);
+    }
+
+    /// Sets how long the pull may take if it has a [RollingComparison] to make. Null means the default.
+    public Pull comparingFor(@Nullable Duration time) {
+        compareFor = time;
+        return this;
     }
 
     public MirrorPulled run(SourceLink.Dialer dialer) throws IOException {
         // Fewer snapshots may be the operator's answer to a full volume. A promoted mirror keeps all.
-        if (!isPromoted() && namesThisMirror()) {
+        if (!MirrorPhases.isPromoting(target.record()) && !MirrorPhases.isPromoted(target.record()) && namesThisMirror()) {
             expire();
         }
-        if (target.isApplying() && !options.resync) {
-            target.applyPlan(observer, RESYNC);
+        if (start() == MirrorPhases.PullStart.FINISH_PLAN) {
+            try {
+                StoredPlan.finish(target, observer, RESYNC);
+            } catch (StoredPlan.Failure e) {
+                observer.note("the last pull cannot be finished, so a new one replaces it: " + Reason.of(e));
+            }
         }
         requireKnownContents();
         skippable = options.skipsUnreadable ? target.record().getHeld().getSkippedList() : List.of();
         boolean isDone = false;
         for (int attempt = 1; !isDone; attempt++) {
-            try (var link = dialer.connect()) {
+            try (var link = new WatchedLink(dialer.connect())) {
                 var in = new FrameReader(link.input());
                 var out = new FrameWriter(link.output());
                 isDone = pull(link, in, out, options.skipsUnreadable && attempt < ATTEMPTS_MAX);
@@ -71,6 +89,9 @@ public final class Pull {
             }
         }
         expire();
+        if (target.record().getHeld().getCompared()) {
+            target.staging.clearComparison();
+        }
         return result.setName(target.record().getName()).setSnapshot(target.record().getHeld().getLocalSnapshot()).build();
     }
 
@@ -85,43 +106,51 @@ public final class Pull {
                 && (options.name == null || options.name.equals(target.record().getName()));
     }
 
-    private boolean isPromoted() {
-        return target.record().getPhase() == MirrorRecord.Phase.PROMOTING || target.record().getPhase() == MirrorRecord.Phase.PROMOTED;
+    private MirrorPhases.PullStart start() {
+        return MirrorPhases.pullStart(target.record(), options.resync);
     }
 
     private void requireKnownContents() throws IOException {
-        if (options.resync || target.record().getPhase() == MirrorRecord.Phase.ABANDONED) {
-            return;
+        switch (start()) {
+            case FIRST -> {
+                if (!target.isEmpty()) {
+                    throw new IOException("the directory is not empty, and is no mirror: name a new one. Otherwise " + RESYNC);
+                }
+            }
+            case INCREMENTAL -> foreign.requireNoneWhileIdle(RESYNC);
+            case REFUSE_PROMOTING -> throw new IOException("a promotion of this mirror has begun: finish it with 'cairn mirror promote %s'."
+                    .formatted(target.shellWord("")) + " Otherwise " + RESYNC);
+            case REFUSE_PROMOTED -> throw new IOException("this mirror has been promoted: disable its timer. Otherwise " + RESYNC);
+            case FINISH_PLAN, REPAIR, RESYNC -> { }
         }
-        if (isPromoted()) {
-            throw new IOException("this mirror has been promoted: disable its timer. Otherwise " + RESYNC);
-        }
-        if (!target.record().hasHeld() && !target.isEmpty()) {
-            throw new IOException("the directory is not empty, and is no mirror: name a new one. Otherwise " + RESYNC);
-        }
-        target.requireUnchanged(RESYNC);
     }
 
-    /// Returns false if it has met more files to skip.
-    private boolean pull(SourceLink link, FrameReader in, FrameWriter out, boolean maySkipMore) throws IOException {
+    /// Returns false if it has to begin again, for example because it has met more files to skip.
+    private boolean pull(WatchedLink link, FrameReader in, FrameWriter out, boolean maySkipMore) throws IOException {
         var hello = options.source.greet(in, target, options.resync || !target.record().hasHeld());
+        if (!hello.getSendsKeepalives()) {
+            link.limitSilence(OLD_SOURCE_SILENCE_MAX);
+        }
         var token = target.staging.token();
         register();
-        var record = target.record();
-        boolean trustsDirectory = !options.resync && record.getPhase() == MirrorRecord.Phase.IDLE && target.heldSnapshot() != null;
+        var held = options.resync ? null : target.heldSnapshot();
+        boolean trustsDirectory = start() == MirrorPhases.PullStart.INCREMENTAL && held != null;
+        boolean repairs = !trustsDirectory && held != null;
         var moment = MirrorMoment.newBuilder().setCreatedSec(Instant.now().getEpochSecond());
-        out.send(MirrorFrame.newBuilder().setBegin(MirrorFrame.Begin.newBuilder().setName(record.getName()).setToken(token)
-                .setBase(record.getHeld().getSnapshot()).setListAll(!trustsDirectory).setResync(options.resync)
-                .setWarnAfterSec(record.getWarnAfterSec()).addAllLacking(record.getHeld().getSkippedList()).addAllSkippable(skippable))
-                .setVerifying(target.staging.pinned().getSnapshot()));
-        var offer = in.expect(MirrorFrame.BodyCase.OFFER).getOffer();
+        var offer = begin(MirrorFrame.Begin.newBuilder().setToken(token).setListAll(!trustsDirectory).setMarksUnchanged(repairs), in, out);
         FrameRules.require(trustsDirectory || offer.getListsAll(), "it has only changes, and the mirror has no base");
-        FrameRules.require(skippable.containsAll(offer.getSkippedList()), "it skips a file unasked");
-        explain(offer);
-        var former = trustsDirectory ? target.heldSnapshot() : target.isEmpty() ? null : saveFormerFiles();
-        var plan = receivePlan(in, offer.getListsAll());
+        var former = trustsDirectory ? held : formerFiles.save(start());
+        var plan = receivePlan(in, offer.getListsAll(), repairs ? held : null, hello.getExactRanges());
         var fetcher = new ContentFetcher(target, in, observer);
-        result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, former, plan.dataBytes()));
+        try {
+            result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, former, plan.dataBytes()));
+        } catch (IOException e) {
+            if (!formerFiles.removeLeftovers(former)) {
+                throw e;
+            }
+            observer.note("the pull begins again without the files that an earlier one has left: " + Reason.of(e));
+            return false;
+        }
         var unreadable = fetcher.unreadable(maySkipMore ? MirrorRules.SKIPPED_MAX - offer.getSkippedCount() : 0);
         if (!unreadable.isEmpty()) {
             skippable = Stream.concat(offer.getSkippedList().stream(), unreadable.stream()).toList();
@@ -129,49 +158,55 @@ public final class Pull {
         }
         requireKnownContents();
         if (!trustsDirectory) {
-            requireAsCompared(former);
+            formerFiles.requireAsCompared(former);
         }
         listSkipped(offer);
-        moment.setSnapshot(offer.getSnapshot()).setTop(MetadataWriter.accessOf(plan.top())).addAllSkipped(offer.getSkippedList())
-                .setLocalSnapshot(MirrorRules.targetSnapshot(record.getName(), nextSnapshotNr(), offer.getSkippedCount() > 0));
-        target.save(record.toBuilder().setPhase(MirrorRecord.Phase.DETACHING).setPending(moment).setListsAll(offer.getListsAll())
-                .setSource(options.source.toString()).setSourceFsid(hello.getFsid()).setPath(hello.getPath()));
-        target.applyPlan(observer, RESYNC);
+        apply(hello, offer, plan, moment);
+        if (!target.record().getHeld().getCompared()) {
+            compare(link, in, out);
+        }
         confirm(in, out);
         result.setComparedAll(offer.getListsAll()).setSkippedFiles(offer.getSkippedCount());
         return true;
     }
 
-    /// The snapshot of an interrupted attempt serves again, so that a timer's attempts do not use up the volume's snapshots.
-    private SnapshotInfo saveFormerFiles() throws IOException {
-        var name = target.record().getName();
-        int heldNr = target.record().getHeld().getLocalNr();
-        var saved = volume.snapshots().reversed().stream()
-                .filter(snapshot -> snapshot.getNr() > heldNr && SnapshotKind.BEFORE_RESYNC.includes(snapshot, name))
-                .findFirst().orElse(null);
-        if (saved == null || target.foreignChange(saved, _ -> false) != null) {
-            saved = volume.createSnapshot(SnapshotKind.beforeResyncName(name, nextSnapshotNr()));
-        }
-        observer.note("snapshot " + saved.getName() + " has the directory's former files, until you delete it");
-        return saved;
+    private MirrorFrame.Offer begin(MirrorFrame.Begin.Builder begin, FrameReader in, FrameWriter out) throws IOException {
+        var record = target.record();
+        begin.setName(record.getName()).setBase(record.getHeld().getSnapshot()).setResync(options.resync).setAcceptsKeepalives(true)
+                .setWarnAfterSec(record.getWarnAfterSec()).addAllLacking(record.getHeld().getSkippedList()).addAllSkippable(skippable);
+        out.send(MirrorFrame.newBuilder().setBegin(begin).setVerifying(target.staging.pinned().getSnapshot()));
+        var offer = in.expect(MirrorFrame.BodyCase.OFFER).getOffer();
+        FrameRules.require(skippable.containsAll(offer.getSkippedList()), "it skips a file unasked");
+        explain(offer);
+        return offer;
     }
 
-    /// A former source is open to its programs. A file that one of them changes after its comparison would pass for the source's.
-    ///
-    /// @param former null if the directory was empty
-    private void requireAsCompared(@Nullable SnapshotInfo former) throws IOException {
-        if (former != null && volume.snapshot(former.getName()) == null) {
-            throw new IOException("snapshot " + former.getName() + " was deleted during the pull: pull again");
+    private void apply(MirrorFrame.Hello hello, MirrorFrame.Offer offer, PlanReceiver plan, MirrorMoment.Builder moment)
+            throws IOException {
+        var record = target.record();
+        moment.setSnapshot(offer.getSnapshot()).setTop(MetadataWriter.accessOf(plan.top())).addAllSkipped(offer.getSkippedList())
+                .setLocalSnapshot(target.nextSnapshotName(offer.getSkippedCount() > 0))
+                .setCompared(!plan.trustsHeld() || record.getHeld().getCompared());
+        if (!moment.getCompared()) {
+            moment.setComparison(record.getHeld().getComparison());
         }
-        var change = former == null && !target.isEmpty() ? "a file was created" : target.foreignChange(former, _ -> false);
-        if (change != null) {
-            throw new IOException(change + " during the pull: stop the programs that write to the directory, and repeat the command");
-        }
+        formerFiles.deleteRepairSnapshot();
+        target.save(MirrorPhases.beginPlan(record, moment.build(), offer.getListsAll()).toBuilder().clearRepairSnapshot()
+                .setSource(options.source.toString()).setSourceFsid(hello.getFsid()).setPath(hello.getPath()).build());
+        StoredPlan.finish(target, observer, RESYNC);
+    }
+
+    private void compare(WatchedLink link, FrameReader in, FrameWriter out) throws IOException {
+        var time = Objects.requireNonNullElse(compareFor, MirrorRules.compareFor(target.record()));
+        observer.note("the new snapshot is made. Version 0.7 could leave wrong bytes, so the pull now compares files until it has run for "
+                + Ages.text(time) + "; you can interrupt that");
+        new RollingComparison(target, link, in, out, observer, result).run(beganNanos + time.toNanos());
+        result.setComparedPercent(MirrorRules.comparedPercent(target.record().getHeld()));
     }
 
     private void listSkipped(MirrorFrame.Offer offer) throws IOException {
         var paths = offer.getSkippedPathsList().stream().map(FrameRules::printable).toList();
-        paths.forEach(path -> observer.note("the new moment lacks " + path + ", which the source cannot read"));
+        paths.forEach(path -> observer.note("the new snapshot lacks " + path + ", which the source cannot read"));
         if (paths.isEmpty()) {
             Files.deleteIfExists(target.staging.skipped());
         } else {
@@ -201,12 +236,15 @@ public final class Pull {
             }
             record.setName(options.name);
         }
+        if (!record.getName().equals(target.record().getName())) {
+            record.setFirstNr(volume.newestSnapshotNr() + 1);
+        }
         requireSeparate(record.getName(), record.getKeepLast() + record.getKeepDaily());
         // A rename cannot cross the border of a project.
         try (var staging = HeldFile.open(target.staging.dir)) {
             target.setProject(staging.status().ino(), target.project());
         }
-        target.save(target.isApplying() ? record.setPhase(MirrorRecord.Phase.ABANDONED) : record);
+        target.save(record.build());
     }
 
     private void requireSeparate(String name, int keptSnapshots) throws IOException {
@@ -215,12 +253,13 @@ public final class Pull {
             if (!MirrorRules.isTarget(other) || other.getDir() == target.record().getDir()) {
                 continue;
             }
-            var path = other.getPhase() == MirrorRecord.Phase.PROMOTED ? null : MirrorTarget.pathOf(volume, other);
+            var path = MirrorPhases.isPromoted(other) ? null : MirrorTarget.pathOf(volume, other);
             if (path != null && (TreePaths.relative(path, target.path) != null || TreePaths.relative(target.path, path) != null)) {
                 throw new IOException("the directory overlaps that of mirror " + other.getName() + ": name one beside it");
             }
             if (other.getName().equals(name)) {
-                throw new IOException("this volume has a mirror named " + name + " already: choose another --name");
+                throw new IOException("this volume has a mirror named " + name + " already" + (MirrorTarget.pathOf(volume, other) != null
+                        ? ": choose another --name" : ", whose directory has been deleted: " + MirrorRules.startOver(name)));
             }
             available -= path == null ? 0 : other.getKeepLast() + other.getKeepDaily();
         }
@@ -232,7 +271,7 @@ public final class Pull {
     }
 
     private void explain(MirrorFrame.Offer offer) {
-        if (offer.getListsAll() && target.record().hasHeld() && !options.resync) {
+        if (offer.getListsAll() && start() == MirrorPhases.PullStart.INCREMENTAL) {
             observer.note("the two sides have lost their common base, so all files are compared, and only differences are sent");
         }
         if (!offer.getCaveat().isEmpty()) {
@@ -240,9 +279,10 @@ public final class Pull {
         }
     }
 
-    private PlanReceiver receivePlan(FrameReader in, boolean listsAll) throws IOException {
-        try (var file = Files.newOutputStream(target.staging.plan())) {
-            var receiver = new PlanReceiver(target, in, new FrameWriter(file), result.clearCreated().clearMoved().clearRemoved());
+    private PlanReceiver receivePlan(FrameReader in, boolean listsAll, @Nullable SnapshotInfo held, boolean isExact) throws IOException {
+        try (var file = Files.newOutputStream(target.staging.plan()); var saved = held == null ? null : target.in(held, "")) {
+            var receiver = new PlanReceiver(target, in, new FrameWriter(file), result.clearCreated().clearMoved().clearRemoved(), saved,
+                    isExact);
             receiver.receive(listsAll, observer);
             return receiver;
         } catch (IOException e) {
@@ -255,13 +295,10 @@ public final class Pull {
         }
     }
 
-    private int nextSnapshotNr() throws IOException {
-        return Math.max(volume.newestSnapshotNr(), target.record().getHeld().getLocalNr()) + 1;
-    }
-
     private void confirm(FrameReader in, FrameWriter out) {
         observer.progress(PullObserver.Step.CONFIRMING, 0, 0);
         try {
+            out.sendEnd();
             out.send(MirrorFrame.newBuilder().setDone(true).setVerifying(target.staging.pinned().getSnapshot()));
             in.expect(MirrorFrame.BodyCase.END);
         } catch (IOException e) {

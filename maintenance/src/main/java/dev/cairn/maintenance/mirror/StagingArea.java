@@ -19,6 +19,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.security.SecureRandom;
 import java.time.Duration;
 import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
 
 /// A mirror's private directory on the target's volume, `.cairn/mirrors/INODE`.
 ///
@@ -27,6 +28,7 @@ import org.jspecify.annotations.NullMarked;
 ///     skipped                   the paths that the last pull has left out as unreadable
 ///     failure                   why the last pull failed
 ///     plan                      the frames of the present pull
+///     comparison/               the files of a [ComparisonQueue]
 ///     staged/GROUP/INO.VERSION  contents; each block that is no hole is right for that version of the source's inode
 ///     staged/GROUP/INO.stale    contents of some other version, which may save a transfer
 ///     moving/NUMBER             a name between its old and its new place
@@ -34,33 +36,46 @@ import org.jspecify.annotations.NullMarked;
 final class StagingArea implements AutoCloseable {
     /// Patches and the next plan need some room, so contents never take the last of it.
     static final long RESERVE_BYTES = 16 << 20;
+    static final String MOVING = "moving";
     private static final int TOKEN_BYTES = 32;
     /// Other commands try the locks, and the kernel reports a close late.
     private static final Poll LOCKING = new Poll(Duration.ofSeconds(2), Duration.ofMillis(50));
     private static final String STALE = "stale";
     final Path dir;
-    private final FileHandle lock;
+    private @Nullable FileHandle lock;
 
-    StagingArea(MirrorVolume volume, long targetIno) throws IOException {
-        dir = Files.createDirectories(volume.root.resolve(Namespace.TIERS_HOME).resolve("mirrors").resolve(Long.toString(targetIno)),
-                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
-        lock = new FileHandle(dir.resolve("token"), Libc.O_RDWR | HeldFile.O_CREAT);
+    /// Creates nothing before [#lock].
+    StagingArea(MirrorVolume volume, long targetIno) {
+        dir = volume.root.resolve(Namespace.TIERS_HOME).resolve("mirrors").resolve(Long.toString(targetIno));
     }
 
+    /// Whether another command has the lock.
     boolean isLocked() throws IOException {
-        return lock.isLocked();
+        return lock == null && isLocked(dir.resolve("token"));
+    }
+
+    private static boolean isLocked(Path file) throws IOException {
+        try (var handle = Files.notExists(file) ? null : new FileHandle(file, Libc.O_RDONLY)) {
+            return handle != null && handle.isLocked();
+        }
     }
 
     void lock() throws IOException {
+        lock = openLock("token");
         if (!LOCKING.until(lock::tryLock)) {
             throw new IOException("another pull or promotion of this mirror is running: wait for it, or stop it");
         }
     }
 
+    private FileHandle openLock(String name) throws IOException {
+        Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+        return new FileHandle(dir.resolve(name), Libc.O_RDWR | HeldFile.O_CREAT);
+    }
+
     /// Pulls keep the moment's snapshots on both sides until the result is closed.
     FileHandle pin(MirrorMoment moment) throws IOException {
         var file = dir.resolve("verifying");
-        var pin = new FileHandle(file, Libc.O_RDWR | HeldFile.O_CREAT);
+        var pin = openLock("verifying");
         try {
             if (!LOCKING.until(pin::tryLock)) {
                 throw new IOException("another verification of this mirror is running: wait for it, or stop it");
@@ -81,9 +96,7 @@ final class StagingArea implements AutoCloseable {
     /// The result is empty if no verification runs.
     MirrorMoment pinned() throws IOException {
         var file = dir.resolve("verifying");
-        try (var pin = Files.notExists(file) ? null : new FileHandle(file, Libc.O_RDWR)) {
-            return pin != null && pin.isLocked() ? MirrorMoment.parseFrom(Files.readAllBytes(file)) : MirrorMoment.getDefaultInstance();
-        }
+        return isLocked(file) ? MirrorMoment.parseFrom(Files.readAllBytes(file)) : MirrorMoment.getDefaultInstance();
     }
 
     ByteString token() throws IOException {
@@ -108,12 +121,16 @@ final class StagingArea implements AutoCloseable {
         return dir.resolve("plan");
     }
 
+    Path comparison() {
+        return dir.resolve("comparison");
+    }
+
     FrameReader readPlan() throws IOException {
         return new FrameReader(Files.newInputStream(plan()));
     }
 
     Path moving(long move) {
-        return dir.resolve("moving/" + move);
+        return dir.resolve(MOVING + "/" + move);
     }
 
     Path staged(MirrorEntry entry) {
@@ -131,7 +148,7 @@ final class StagingArea implements AutoCloseable {
 
     /// Deletes what earlier attempts have staged and the present plan has no use for. Returns whether there were such attempts.
     boolean prune() throws IOException {
-        remove("moving");
+        remove(MOVING);
         if (!Files.exists(dir.resolve("staged"))) {
             return false;
         }
@@ -165,13 +182,23 @@ final class StagingArea implements AutoCloseable {
 
     void clearContents() throws IOException {
         remove("staged");
-        remove("moving");
+        remove(MOVING);
     }
 
     void clear() throws IOException {
         clearContents();
         Files.deleteIfExists(plan());
         Files.deleteIfExists(failure());
+    }
+
+    void clearComparison() throws IOException {
+        remove("comparison");
+    }
+
+    void delete() throws IOException {
+        try (var parent = HeldFile.open(dir.resolve("..")); var tree = new ConfinedTree(parent)) {
+            tree.remove(dir.getFileName().toString());
+        }
     }
 
     private void remove(String name) throws IOException {
@@ -182,6 +209,8 @@ final class StagingArea implements AutoCloseable {
 
     @Override
     public void close() {
-        lock.close();
+        if (lock != null) {
+            lock.close();
+        }
     }
 }

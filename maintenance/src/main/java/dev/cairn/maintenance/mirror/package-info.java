@@ -2,5 +2,6 @@
 ///
 /// At the source, [MirrorServer] makes the snapshot, [ChangeSender] and [ChangedRanges] describe it, and [ChunkServer] reads it.
 /// At the target, a [Pull] stores the plan ([PlanReceiver]), gets the contents into a [StagingArea] ([ContentFetcher]), and only then
-/// changes the directory ([PlanApplier]). Neither side trusts the other: see [FrameRules] and [ConfinedTree].
+/// changes the directory ([PlanApplier]). [MirrorPhases] has the target's states, and [RollingComparison] heals a mirror of version 0.7.
+/// Neither side trusts the other: see [FrameRules] and [ConfinedTree].
 package dev.cairn.maintenance.mirror;

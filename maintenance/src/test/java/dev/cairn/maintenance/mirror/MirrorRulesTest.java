@@ -38,6 +38,13 @@ class MirrorRulesTest {
     }
 
     @Test
+    void a_moment_in_the_future_is_overdue_unless_the_clocks_differ_only_a_little() {
+        var record = MirrorRecord.newBuilder().setWarnAfterSec(86_400).setHeld(MirrorMoment.newBuilder().setCreatedSec(10_000)).build();
+        assertThat(MirrorRules.isBehind(MirrorRules.summary(record, 9_990))).isFalse();
+        assertThat(MirrorRules.summary(record, 5_000)).matches(MirrorRules::isBehind).matches(summary -> summary.getMomentInFuture());
+    }
+
+    @Test
     void a_verification_cannot_hold_the_sources_space_for_ever() {
         var snapshot = SnapshotInfo.newBuilder().setName("read").build();
         assertThat(MirrorRules.isPinned(snapshot, "read", Duration.ofDays(62).toSeconds())).isTrue();

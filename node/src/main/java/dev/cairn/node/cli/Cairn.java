@@ -243,7 +243,11 @@ public final class Cairn implements Callable<Integer> {
 
         /// Runs another command in this process, and returns its exit code.
         public int runCommand(String... words) {
-            return Cairn.run(((Cairn) spec.root().userObject()).commands, environment(), words);
+            return runCommand(environment(), words);
+        }
+
+        public int runCommand(Environment environment, String... words) {
+            return Cairn.run(((Cairn) spec.root().userObject()).commands, environment, words);
         }
 
         /// Prints one line. On a terminal, control characters in the arguments are escaped: see [Terminal].

@@ -47,7 +47,7 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
         }
         for (var mirror : report.getMirrorsList()) {
             var labels = Labels.of("mirror", mirror.getName(), "role", mirror.getRole());
-            gauges.add("cairn_mirror_age_seconds", "Age of the mirror's newest whole moment", labels, (double) mirror.getAgeSeconds());
+            gauges.add("cairn_mirror_age_seconds", "Age of the mirror's last complete pull", labels, (double) mirror.getAgeSeconds());
             gauges.add("cairn_mirror_age_limit_seconds", "The age that raises mirror-behind", labels, (double) mirror.getAgeLimitSeconds());
         }
         if (report.hasCopies()) {

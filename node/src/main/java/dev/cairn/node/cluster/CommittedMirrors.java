@@ -6,6 +6,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.feed.Listing;
+import dev.cairn.maintenance.mirror.MirrorPhases;
 import dev.cairn.maintenance.mirror.MirrorRules;
 import dev.cairn.node.status.Condition;
 import dev.cairn.proto.MirrorRecord;
@@ -14,6 +15,7 @@ import dev.cairn.transaction.items.Items;
 import java.io.UncheckedIOException;
 import java.time.Instant;
 import java.util.List;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
 /// Reads the records of the volume's mirrors from committed items, and judges their age. Like [CommittedTiers] it takes no locks.
@@ -26,7 +28,7 @@ public final class CommittedMirrors {
         return Listing.inode(items, Inode.ROOT_INO).stream().flatMap(root -> Xattrs.notes(items, root).stream()
                         .filter(note -> MirrorRules.isRecord(new String(note.name(), UTF_8)))
                         .map(note -> parse(Xattrs.committedValue(items, root, note.name()))))
-                .filter(record -> record.getPhase() != MirrorRecord.Phase.PROMOTED)
+                .filter(record -> !MirrorPhases.isPromoted(record))
                 .map(record -> MirrorRules.summary(record, nowSeconds)).toList();
     }
 
@@ -39,10 +41,14 @@ public final class CommittedMirrors {
     }
 
     public static List<Condition> conditions(List<MirrorSummary> mirrors) {
-        return mirrors.stream().filter(MirrorRules::isBehind).map(mirror -> new Condition(Condition.Name.MIRROR_BEHIND,
+        var behind = mirrors.stream().filter(MirrorRules::isBehind).map(mirror -> new Condition(Condition.Name.MIRROR_BEHIND,
                 "mirror %s %s this volume %s".formatted(mirror.getName(), mirror.getRole().equals("source") ? "of" : "on",
-                        mirror.getSkippedFiles() > 0 ? "lacks files that the source cannot read"
+                        mirror.getMomentInFuture() ? "has its last pull in the future, so a clock is or was wrong"
+                                : mirror.getSkippedFiles() > 0 ? "lacks files that the source cannot read"
                                 : mirror.getMomentSec() == 0 ? "has not finished its first pull"
-                                : "has no changes since " + Instant.ofEpochSecond(mirror.getMomentSec())))).toList();
+                                : "has no changes since " + Instant.ofEpochSecond(mirror.getMomentSec()))));
+        var uncompared = mirrors.stream().filter(MirrorSummary::getUncompared).map(mirror -> new Condition(Condition.Name.MIRROR_UNCOMPARED,
+                "mirror %s on this volume may have wrong bytes from the pulls of version 0.7".formatted(mirror.getName())));
+        return Stream.concat(behind, uncompared).toList();
     }
 }

@@ -172,9 +172,12 @@ public record Condition(Name name, String what, String action) {
         LOCKS_EXPIRING(Severity.WARNING, TierFinding.LOCKS_EXPIRING.action("NAME")),
         /// No agent runs, and readers wait for offline contents, or changes have been due for five minutes in a tier without a timer.
         NO_AGENT(Severity.WARNING, "'cairn tier status DIR' says how to start an agent; 'cairn data-waiting DIR' lists the waiting calls"),
-        /// A mirror's newest whole moment is older than its `--warn-after`. Source and target both raise it.
+        /// A mirror's last complete pull is older than its `--warn-after`, or lies in the future. Source and target both raise it.
         MIRROR_BEHIND(Severity.WARNING, "check the mirror's timer, and see 'cairn mirror status DIR' at both sites. The source holds a "
                 + "snapshot for it meanwhile; 'cairn mirror forget NAME DIR' ends a mirror that is gone for good"),
+        /// Version 0.7 has pulled into a mirror, and could miss writes. Later pulls have not yet compared all files with the source's.
+        MIRROR_UNCOMPARED(Severity.WARNING, "let the pulls go on, which compare and repair the files; 'cairn mirror status DIR' shows "
+                + "how far they are"),
         /// The last notification could not be sent.
         NOTIFY_FAILED(Severity.WARNING, "mend the machine's mail or the program, and run 'cairn notify --test --state STATE'"),
         /// A background task has failed for a minute.

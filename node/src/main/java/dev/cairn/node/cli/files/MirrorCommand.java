@@ -1,5 +1,7 @@
 package dev.cairn.node.cli.files;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import dev.cairn.block.Formats;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
@@ -12,21 +14,28 @@ import dev.cairn.maintenance.mirror.MirrorVerification;
 import dev.cairn.maintenance.mirror.MirrorVolume;
 import dev.cairn.maintenance.mirror.Promotion;
 import dev.cairn.maintenance.mirror.PullObserver;
+import dev.cairn.maintenance.mirror.TargetStatus;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
+import dev.cairn.node.cli.Environment;
 import dev.cairn.node.cli.Progress;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.cli.VolumePath;
+import dev.cairn.node.config.Advice;
 import dev.cairn.proto.MirrorList;
+import dev.cairn.proto.MirrorMoment;
 import dev.cairn.proto.MirrorSummary;
 import dev.cairn.proto.TreesCompared;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
+import java.io.ByteArrayOutputStream;
 import java.io.FileDescriptor;
 import java.io.FileInputStream;
 import java.io.FileOutputStream;
 import java.io.IOException;
+import java.io.OutputStream;
+import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -50,6 +59,9 @@ import picocli.CommandLine.Parameters;
             MirrorCommand.Promote.class, MirrorCommand.Forget.class})
 @NullMarked
 final class MirrorCommand extends Cairn.Group {
+    private static final String UNCOMPARED = "pulls of version 0.7 may have left wrong bytes in files that were changed in place";
+    private static final String COMPARE_LATER = "check such files against the source, a tier or their own checksums";
+
     static VolumePath locate(VolumeCommand command, Path given) throws IOException {
         if (Libc.effectiveUid() != 0) {
             throw new CommandFailure("this needs root, because a mirror has the files of all users");
@@ -136,7 +148,7 @@ final class MirrorCommand extends Cairn.Group {
     }
 
     @Command(name = "status", description = {"Lists the mirrors that a volume has or serves, with the age of each.", "",
-        "It asks no other site. It exits with 1 if a mirror is behind or was changed, or if its last pull has failed."})
+        "It asks no other site. It exits with 1 if a mirror is behind, changed or not yet compared, or if its last pull has failed."})
     static final class Status extends VolumeCommand.AtDir {
         @Override
         public void run() throws IOException {
@@ -145,7 +157,7 @@ final class MirrorCommand extends Cairn.Group {
                 for (var record : volume.records()) {
                     var summary = MirrorRules.summary(record, Instant.now().getEpochSecond()).toBuilder();
                     if (MirrorRules.isTarget(record)) {
-                        MirrorTarget.describe(volume, record, summary);
+                        TargetStatus.describe(volume, record, summary);
                     } else if (volume.snapshot(summary.getSnapshot()) == null && volume.records().contains(record)) {
                         // A pull changes the record before it deletes its former base.
                         summary.clearSnapshot();
@@ -165,10 +177,15 @@ final class MirrorCommand extends Cairn.Group {
 
         private static List<String> problems(MirrorSummary mirror) {
             var problems = new ArrayList<String>();
-            if (MirrorRules.isBehind(mirror)) {
+            if (mirror.hasSource() && !mirror.hasPath()) {
+                problems.add("its directory has been deleted: " + MirrorRules.startOver(mirror.getName()));
+            }
+            if (mirror.getMomentInFuture()) {
+                problems.add("its last pull lies in the future, so its age is unknown: correct the clock, and pull again");
+            } else if (MirrorRules.isBehind(mirror)) {
                 problems.add("it is behind by more than " + Ages.text(Duration.ofSeconds(mirror.getAgeLimitSeconds())));
             }
-            if (mirror.getState().equals("changed")) {
+            if (mirror.getState().equals("changed") && mirror.hasPath()) {
                 problems.add("somebody has changed the directory, so pulls refuse it without --resync");
             }
             if (mirror.getMomentSec() != 0 && mirror.getSnapshot().isEmpty()) {
@@ -177,6 +194,13 @@ final class MirrorCommand extends Cairn.Group {
             if (mirror.getSkippedFiles() > 0) {
                 problems.add("the last pull has skipped unreadable files: " + mirror.getSkippedFiles()
                         + (mirror.hasSkippedList() ? ", named in " + mirror.getSkippedList() : ""));
+            }
+            if (mirror.getUncompared()) {
+                problems.add("%s; each pull compares more of its files, and %d %% are done%s".formatted(UNCOMPARED,
+                        mirror.getComparedPercent(), mirror.hasComparisonProblem() ? ", but " + mirror.getComparisonProblem() : ""));
+            }
+            if (mirror.getPromotionUnfinished()) {
+                problems.add("its promotion has not finished: repeat 'cairn mirror promote %s'".formatted(Advice.quote(mirror.getPath())));
             }
             if (mirror.hasFailure()) {
                 problems.add("the last pull has failed: " + mirror.getFailure());
@@ -188,14 +212,17 @@ final class MirrorCommand extends Cairn.Group {
             print("mirror     %s, %s", mirror.getName(), !mirror.hasSource() ? "which pulls from this volume"
                     : "from %s to %s: %s".formatted(mirror.getSource(), mirror.hasPath() ? mirror.getPath() : "a deleted directory",
                             mirror.getState()));
-            var age = Ages.text(Duration.ofSeconds(mirror.getAgeSeconds()));
+            var age = mirror.getMomentInFuture() ? "in the future" : Ages.text(Duration.ofSeconds(mirror.getAgeSeconds())) + " ago";
             if (mirror.getMomentSec() == 0) {
-                print("moment     none; the first pull began %s ago", age);
+                print("moment     none; the first pull began %s", age);
             } else {
-                print("moment     %s, %s ago%s", Instant.ofEpochSecond(mirror.getMomentSec()), age,
+                print("moment     %s, %s%s", Instant.ofEpochSecond(mirror.getMomentSec()), age,
                         mirror.getSnapshot().isEmpty() ? "" : ", in snapshot " + mirror.getSnapshot());
             }
-            problems(mirror).forEach(problem -> print("problem    %s", problem));
+            problems(mirror).forEach(problem -> print("problem    %s", advice().complete(problem)));
+            if (mirror.getState().equals("promoted") && mirror.getUncompared()) {
+                print("warning    %s; %s", UNCOMPARED, COMPARE_LATER);
+            }
         }
     }
 
@@ -221,7 +248,7 @@ final class MirrorCommand extends Cairn.Group {
         }
     }
 
-    @Command(name = "promote", description = {"Opens a mirror to its users, with the files of its newest whole moment.", "",
+    @Command(name = "promote", description = {"Opens a mirror to its users, with the files of its newest complete pull.", "",
         "It needs no source. Projects and retention come into force, and later pulls are refused."})
     static final class Promote extends VolumeCommand {
         @Parameters(paramLabel = "DIR", description = "The mirror.")
@@ -230,7 +257,7 @@ final class MirrorCommand extends Cairn.Group {
         @Option(names = "--snapshot", paramLabel = "NAME", description = "First restore this snapshot of a pull, with --delete.")
         @Nullable String snapshot;
 
-        @Option(names = "--partial", description = "Accept a moment that lacks the files which a pull has skipped as unreadable.")
+        @Option(names = "--partial", description = "Accept a pull that lacks the files which it has skipped as unreadable.")
         boolean acceptsPartial;
 
         @Mixin
@@ -240,32 +267,75 @@ final class MirrorCommand extends Cairn.Group {
         public void run() throws IOException {
             var path = locate(this, dir);
             try (var volume = new MirrorVolume(path.root())) {
+                volume.requireWritable();
                 var top = mirrorAround(volume, path);
                 if (!top.equals(fromRoot(path))) {
                     throw new CommandFailure(path.live() + " is only a part of a mirror: name the mirror's own directory");
                 }
                 try (var target = dryRun.wanted ? MirrorTarget.inspect(volume, top) : MirrorTarget.lock(volume, top)) {
-                    var promotion = new Promotion(target, snapshot, acceptsPartial);
-                    var moment = promotion.check();
-                    print("moment     %s of %s", Instant.ofEpochSecond(moment.getCreatedSec()), target.record().getSource());
-                    if (promotion.isUnchecked()) {
-                        print("warning    snapshot %s has been deleted, so nothing shows whether somebody has changed the files since",
-                                moment.getLocalSnapshot());
-                    }
-                    if (!dryRun.stops(this)) {
-                        progress().during(() -> "promoting", () -> {
-                            promotion.run(name -> restore(name, path.live()), new Observer(progress()));
-                            return true;
-                        });
-                        print("promoted   %s; disable its timer, and set quotas, a snapshot schedule and tiers", path.live());
-                    }
+                    promote(target, path.live());
                 }
             }
         }
 
-        private void restore(String name, Path top) {
-            if (runCommand("snapshot", "restore", "--delete", name, FileNames.text(top)) != Cairn.OK) {
-                throw new CommandFailure("snapshot " + name + " has not been restored: remove the cause, and repeat the promotion");
+        private void promote(MirrorTarget target, Path top) throws IOException {
+            var promotion = new Promotion(target, snapshot, acceptsPartial, new Restorer(top), new Observer(progress()));
+            var planned = progress().during(() -> "checking", promotion::check);
+            var excess = progress().during(() -> "checking", () -> QuotaForecast.excess(this, top, promotion, planned));
+            if (excess.isPresent()) {
+                throw new CommandFailure("the mirror is not promoted, because " + excess.get() + " for its files: raise that quota");
+            }
+            show(planned, target);
+            if (promotion.isUnchecked()) {
+                print("warning    snapshot %s has been deleted, so nothing shows whether somebody has changed the files since",
+                        planned.getLocalSnapshot());
+            }
+            if (dryRun.wanted) {
+                promotion.forecast();
+            }
+            if (!dryRun.stops(this)) {
+                var promoted = progress().during(() -> "promoting", () -> promotion.run(planned));
+                if (!promoted.equals(planned)) {
+                    show(promoted, target);
+                }
+                print("promoted   %s; disable its timer, and set quotas, a snapshot schedule and tiers", top);
+            }
+        }
+
+        private void show(MirrorMoment moment, MirrorTarget target) {
+            print("moment     %s of %s", Instant.ofEpochSecond(moment.getCreatedSec()), target.record().getSource());
+            if (!moment.getCompared()) {
+                print("warning    %s, and not all files had been compared by this moment; %s", UNCOMPARED, COMPARE_LATER);
+            }
+        }
+
+        private final class Restorer implements Promotion.Restorer {
+            private final String top;
+
+            Restorer(Path top) {
+                this.top = FileNames.text(top);
+            }
+
+            /// The dry run's list of files is of no interest, but its refusal is.
+            @Override
+            public void check(String name) {
+                var given = environment();
+                var refusal = new ByteArrayOutputStream();
+                var quiet = new Environment(new PrintStream(OutputStream.nullOutputStream()), new PrintStream(refusal, true, UTF_8),
+                        given.variables(), given.cwd(), given.volume());
+                if (runCommand(quiet, "snapshot", "restore", "--dry-run", "--delete", name, top) != Cairn.OK) {
+                    refusal.toString(UTF_8).lines().forEach(given.err()::println);
+                    throw new CommandFailure("snapshot " + name + " cannot be restored, so the mirror is not promoted: remove the cause, "
+                            + "or choose another --snapshot");
+                }
+            }
+
+            @Override
+            public void restore(String name) {
+                if (runCommand("snapshot", "restore", "--delete", name, top) != Cairn.OK) {
+                    throw new CommandFailure("snapshot %s has not been restored: remove the cause, and repeat 'cairn mirror promote %s'"
+                            .formatted(name, Advice.quote(top)));
+                }
             }
         }
     }
@@ -285,6 +355,7 @@ final class MirrorCommand extends Cairn.Group {
         @Override
         public void run() throws IOException {
             try (var volume = new MirrorVolume(locate(this, dir).root())) {
+                volume.requireWritable();
                 // If the volume both serves and has a mirror of this name, the first call ends only the served one.
                 var record = volume.records().stream().filter(known -> known.getName().equals(name))
                         .min(Comparator.comparing(MirrorRules::isTarget))

@@ -5,6 +5,7 @@ import dev.cairn.maintenance.mirror.MirrorTarget;
 import dev.cairn.maintenance.mirror.MirrorVolume;
 import dev.cairn.maintenance.mirror.Pull;
 import dev.cairn.maintenance.mirror.SourceAddress;
+import dev.cairn.node.cli.Count;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.cli.VolumePath;
 import dev.cairn.proto.MirrorPulled;
@@ -47,10 +48,12 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
     @Option(names = "--warn-after", paramLabel = "TIME", description = "The age at which both sides raise mirror-behind. Default: 1 day.")
     @Nullable String warnAfter;
 
-    @Option(names = "--keep-last", paramLabel = "N", description = "Keep the snapshots of so many pulls. Default: 24.")
+    @Option(names = "--keep-last", paramLabel = "N", converter = Count.class,
+            description = "Keep the snapshots of so many pulls. Default: 24.")
     @Nullable Integer keepLast;
 
-    @Option(names = "--keep-daily", paramLabel = "N", description = "Also keep the last snapshot of so many days. Default: 30.")
+    @Option(names = "--keep-daily", paramLabel = "N", converter = Count.class,
+            description = "Also keep the last snapshot of so many days. Default: 30.")
     @Nullable Integer keepDaily;
 
     @Option(names = "--resync", description = "Accept another source or history, or a directory with other files. "
@@ -58,8 +61,12 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
     boolean resync;
 
     @Option(names = "--skip-unreadable", description = "Leave out files that the source cannot read, and exit with 1 if there are any. "
-            + "The last whole moment stays as a snapshot.")
+            + "The snapshot of the last complete pull stays.")
     boolean skipsUnreadable;
+
+    @Option(names = "--compare-for", paramLabel = "TIME", description = "While a mirror of version 0.7 has uncompared files, compare "
+            + "them until the pull has run so long. Default: 40 minutes, or a third of --warn-after if that is less.")
+    @Nullable String compareFor;
 
     @Mixin
     SshLink.Options ssh = new SshLink.Options();
@@ -68,16 +75,25 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
     public void run() throws IOException {
         var options = options();
         long bytesPerSecond = rate == null ? 0 : rate(rate);
+        var comparing = compareFor == null ? null : parsed(() -> Ages.parse(compareFor), why -> "--compare-for: " + why);
+        if (comparing != null && comparing.compareTo(MirrorRules.AGE_LIMIT_MAX) > 0) {
+            throw usage("--compare-for wants at most " + MirrorRules.AGE_LIMIT_MAX.toDays() + " days");
+        }
         var path = MirrorCommand.locate(this, dir);
+        boolean isNew = Files.notExists(path.live());
         try (var volume = new MirrorVolume(path.root()); var target = lockTarget(volume, path)) {
             var observer = new MirrorCommand.Observer(progress());
-            var pull = new Pull(target, options, observer);
+            var pull = new Pull(target, options, observer).comparingFor(comparing);
             try {
                 show(progress().during(observer::text,
                         () -> pull.run(() -> new SshLink(ssh, options.source(), bytesPerSecond, environment()))));
             } catch (IOException e) {
                 try {
-                    pull.recordFailure(advice().complete(Reason.of(e)));
+                    if (isNew && target.discardIfUnrecorded()) {
+                        Files.delete(path.live());
+                    } else {
+                        pull.recordFailure(advice().complete(Reason.of(e)));
+                    }
                 } catch (IOException unrecorded) {
                     e.addSuppressed(unrecorded);
                 }
@@ -87,6 +103,7 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
     }
 
     private static MirrorTarget lockTarget(MirrorVolume volume, VolumePath path) throws IOException {
+        volume.requireWritable();
         // Even an empty directory would change that mirror, and stop its pulls.
         var around = Files.exists(path.live()) ? null : MirrorTarget.unpromotedAround(volume, MirrorCommand.fromRoot(path));
         if (around != null) {
@@ -118,6 +135,9 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
         }
         print("names      created %d, moved %d, removed %d", pulled.getCreated(), pulled.getMoved(), pulled.getRemoved());
         print("received   %s, of which %s are contents", Bytes.human(pulled.getReceivedBytes()), Bytes.human(pulled.getContentBytes()));
+        if (pulled.hasComparedPercent()) {
+            print("compared   %d %% of the files; this pull has repaired %d", pulled.getComparedPercent(), pulled.getRepairedFiles());
+        }
         print("snapshot   %s", pulled.getSnapshot());
     }
 }

@@ -1,12 +1,15 @@
 package dev.cairn.node.cli.files;
 
+import dev.cairn.maintenance.mirror.Promotion;
 import dev.cairn.maintenance.restore.RestorePlan;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.proto.MirrorMoment;
 import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.text.Bytes;
 import dev.cairn.transaction.Total;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -39,9 +42,10 @@ final class QuotaForecast {
     private final Map<Total, Quota> quotas = new TreeMap<>();
     private final Total project;
 
-    private QuotaForecast(VolumeCommand command, Path dir) {
+    /// @param isForAllProjects otherwise only the limit of the directory's project is read
+    private QuotaForecast(VolumeCommand command, Path dir, boolean isForAllProjects) {
         project = new Total(Kind.PROJECT, command.statMore(dir).getProject());
-        for (var counts : command.totals(dir, new Total(Kind.USER, 0), project, true)) {
+        for (var counts : command.totals(dir, new Total(Kind.USER, 0), isForAllProjects ? new Total(Kind.PROJECT, -1) : project, true)) {
             var owner = Total.of(counts);
             var limits = counts.getLimits();
             quotas.put(owner, new Quota(new Budget(limits.getHardFiles(), counts.getCounts(Total.FILES)),
@@ -53,14 +57,27 @@ final class QuotaForecast {
     ///
     /// @param dir new files get its project
     static Optional<String> excess(VolumeCommand command, Path dir, RestorePlan plan) {
-        var forecast = new QuotaForecast(command, dir);
+        var forecast = new QuotaForecast(command, dir, false);
         plan.forEach(early -> forecast.charge(early.getFreed(), -1), step -> {
             forecast.charge(step.getAdded(), 1);
             if (step.getAction() != Action.REPLACE || !plan.removesFirst()) {
                 forecast.charge(step.getFreed(), -1);
             }
         });
-        for (var entry : forecast.quotas.entrySet()) {
+        return forecast.excess();
+    }
+
+    /// Says which quota would stop the promotion.
+    static Optional<String> excess(VolumeCommand command, Path dir, Promotion promotion, MirrorMoment moment) throws IOException {
+        var forecast = new QuotaForecast(command, dir, true);
+        if (!forecast.quotas.isEmpty()) {
+            promotion.forEachCharge(moment, (owner, blocks) -> forecast.charge(owner, 1, blocks * VolumeCommand.BLOCK));
+        }
+        return forecast.excess();
+    }
+
+    private Optional<String> excess() {
+        for (var entry : quotas.entrySet()) {
             var quota = entry.getValue();
             if (quota.bytes.lacking > 0 || quota.files.lacking > 0) {
                 return Optional.of("the quota of %s is %s too small".formatted(entry.getKey().text(),
@@ -73,11 +90,15 @@ final class QuotaForecast {
     private void charge(RestoreStep.Usage usage, int sign) {
         var user = new Total(Kind.USER, Integer.toUnsignedLong(usage.getUid()));
         for (var owner : List.of(user, new Total(Kind.GROUP, Integer.toUnsignedLong(usage.getGid())), project)) {
-            var quota = quotas.get(owner);
-            if (quota != null) {
-                quota.files.take(sign * usage.getFiles());
-                quota.bytes.take(sign * usage.getBytes());
-            }
+            charge(owner, sign * usage.getFiles(), sign * usage.getBytes());
+        }
+    }
+
+    private void charge(Total owner, long files, long bytes) {
+        var quota = quotas.get(owner);
+        if (quota != null) {
+            quota.files.take(files);
+            quota.bytes.take(bytes);
         }
     }
 }
