@@ -52,7 +52,8 @@ final class ChunkRequester {
         this.receiver = receiver;
     }
 
-    void run() throws IOException {
+    /// @param isLast no other plan follows on this connection. A source of version 0.7 reports a failure only once it knows that
+    void run(boolean isLast) throws IOException {
         boolean resumes = target.staging.prune();
         try (var plan = target.staging.readPlan(); var tree = new ConfinedTree(target.top)) {
             for (MirrorEntry entry; (entry = plan.nextEntry()) != null; ) {
@@ -68,6 +69,9 @@ final class ChunkRequester {
                      var staged = resumes && Files.exists(file) ? new FileHandle(file, Libc.O_RDWR) : null) {
                     announce(new EndOfFile(transfer, request(transfer, plan, staged, basis)));
                 }
+            }
+            if (isLast) {
+                out.sendEnd();
             }
         } finally {
             // The receiver hears of a failure only after the answers that it was told to expect.

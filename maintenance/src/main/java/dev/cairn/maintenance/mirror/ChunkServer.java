@@ -11,6 +11,7 @@ import dev.cairn.maintenance.compare.Pipeline;
 import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.UnreadableFile;
+import dev.cairn.text.Reason;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -40,11 +41,17 @@ final class ChunkServer implements AutoCloseable {
 
     static void serve(SnapshotTree snapshot, FrameReader in, FrameWriter out) throws IOException {
         try (var chunks = new Pipeline<MirrorFrame.Chunk>("cairn-mirror-requests", CHUNKS_AHEAD, into -> dispatch(snapshot, in, into))) {
-            for (MirrorFrame.Chunk chunk; (chunk = chunks.next()) != null; ) {
-                out.write(MirrorFrame.newBuilder().setChunk(chunk));
-                if (!chunks.isReady()) {
-                    out.flush();
+            try {
+                for (MirrorFrame.Chunk chunk; (chunk = chunks.next()) != null; ) {
+                    out.write(MirrorFrame.newBuilder().setChunk(chunk));
+                    if (!chunks.isReady()) {
+                        out.flush();
+                    }
                 }
+            } catch (IOException e) {
+                // The pipeline cannot close while it waits for a request, so the mirror has to hear of the failure first, and hang up.
+                out.send(MirrorFrame.newBuilder().setFailure(Reason.of(e)));
+                throw e;
             }
         }
     }

@@ -57,9 +57,9 @@ final class ContentFetcher {
     /// Returns the bytes of contents that have travelled.
     ///
     /// @param former has the directory's present files; null if there are none
-    long fetch(SourceLink link, FrameWriter out, @Nullable SnapshotInfo former, long totalBytes) throws IOException {
+    long fetch(SourceLink link, FrameWriter out, @Nullable SnapshotInfo former, long totalBytes, boolean isLast) throws IOException {
         try (var expected = new Pipeline<ChunkRequester.Expected>("cairn-mirror-ask", REQUESTS_AHEAD,
-                into -> new ChunkRequester(target, former, out, into).run())) {
+                into -> new ChunkRequester(target, former, out, into).run(isLast))) {
             try {
                 receiveAll(expected, totalBytes);
             } catch (IOException | RuntimeException | Error e) {

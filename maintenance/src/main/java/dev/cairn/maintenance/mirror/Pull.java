@@ -141,9 +141,10 @@ public final class Pull {
         FrameRules.require(trustsDirectory || offer.getListsAll(), "it has only changes, and the mirror has no base");
         var former = trustsDirectory ? held : formerFiles.save(start());
         var plan = receivePlan(in, offer.getListsAll(), repairs ? held : null, hello.getExactRanges());
+        moment.setCompared(!plan.trustsHeld() || target.record().getHeld().getCompared());
         var fetcher = new ContentFetcher(target, in, observer);
         try {
-            result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, former, plan.dataBytes()));
+            result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, former, plan.dataBytes(), moment.getCompared()));
         } catch (IOException e) {
             if (!formerFiles.removeLeftovers(former)) {
                 throw e;
@@ -162,10 +163,10 @@ public final class Pull {
         }
         listSkipped(offer);
         apply(hello, offer, plan, moment);
-        if (!target.record().getHeld().getCompared()) {
+        if (!moment.getCompared()) {
             compare(link, in, out);
         }
-        confirm(in, out);
+        confirm(in, out, !moment.getCompared());
         result.setComparedAll(offer.getListsAll()).setSkippedFiles(offer.getSkippedCount());
         return true;
     }
@@ -185,8 +186,7 @@ public final class Pull {
             throws IOException {
         var record = target.record();
         moment.setSnapshot(offer.getSnapshot()).setTop(MetadataWriter.accessOf(plan.top())).addAllSkipped(offer.getSkippedList())
-                .setLocalSnapshot(target.nextSnapshotName(offer.getSkippedCount() > 0))
-                .setCompared(!plan.trustsHeld() || record.getHeld().getCompared());
+                .setLocalSnapshot(target.nextSnapshotName(offer.getSkippedCount() > 0));
         if (!moment.getCompared()) {
             moment.setComparison(record.getHeld().getComparison());
         }
@@ -295,10 +295,12 @@ public final class Pull {
         }
     }
 
-    private void confirm(FrameReader in, FrameWriter out) {
+    private void confirm(FrameReader in, FrameWriter out, boolean hasCompared) {
         observer.progress(PullObserver.Step.CONFIRMING, 0, 0);
         try {
-            out.sendEnd();
+            if (hasCompared) {
+                out.sendEnd();
+            }
             out.send(MirrorFrame.newBuilder().setDone(true).setVerifying(target.staging.pinned().getSnapshot()));
             in.expect(MirrorFrame.BodyCase.END);
         } catch (IOException e) {

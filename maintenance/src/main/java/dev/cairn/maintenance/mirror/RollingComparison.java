@@ -105,7 +105,7 @@ final class RollingComparison {
         var snapshot = heldSnapshot();
         var parts = planBatch(snapshot, batchBytes);
         var fetcher = new ContentFetcher(target, in, observer);
-        result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, snapshot, batchBytes));
+        result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, snapshot, batchBytes, false));
         var unreadable = fetcher.unreadable(MirrorRules.SKIPPED_MAX);
         int repairs = 0;
         for (var part : parts) {
