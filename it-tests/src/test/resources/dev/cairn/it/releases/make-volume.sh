@@ -1,7 +1,7 @@
 #!/bin/bash
 # Makes a test volume as kill -9 leaves it, and the manifest of its files. Run it as root, once for each new format.
 #
-#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity|points] writes NAME.tar.zst and NAME.manifest.gz beside this script
+#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity|points|mirror] writes NAME.tar.zst and NAME.manifest.gz beside this script
 #
 #   everything  one of everything; needs format 2 or later, and includes snapshots and recorded sums from format 3 on
 #   power-cut   a file whose synced contents are in the journal only; for format 1
@@ -9,6 +9,7 @@
 #   copies      three machines with a disk each, and a directory tier that is encrypted and compressed; needs format 4 or later
 #   parity      the same with two disks each, and 4+2; needs format 5 or later
 #   points      as copies, with a snapshot and two restore points; needs version 0.6 or later
+#   mirror      two machines with a volume each, of which the second mirrors the first; needs version 0.7 or later
 set -euo pipefail
 cairn=$(realpath "$1") name=$2 kind=${3:-everything} here=$(dirname "$(realpath "$0")")
 work=$(mktemp -d) loops=() owned=false
@@ -33,6 +34,9 @@ if [ "$kind" = cluster ]; then
         "$cairn" mount -o "quorum_slot_nr=$slot,metadev_path=${loops[-2]},state=$state/state$slot" "${loops[-1]}" "$work/m$slot" &
     done
     wait
+elif [ "$kind" = mirror ]; then
+    mkdir "$state"
+    for nr in 0 1; do "$cairn" up --listen "127.0.44.$((nr + 1)):23440" --state "$state/state$nr" --data-size 256M "$work/m$nr"; done
 elif $owned; then
     mkdir "$state"
     join=()
@@ -83,6 +87,19 @@ if [ "$kind" = everything ]; then
     exec 3>orphan
     echo open >&3
     rm orphan
+elif [ "$kind" = mirror ]; then
+    pull() { "$cairn" mirror pull --name far --ssh "sh -c 'exec $cairn mirror serve $mount'" "a:$mount" "$work/m1/archive"; }
+    download() { printf "%$(($2 - $1))s" "up to $2" | dd of=download bs=1M seek="$1" oflag=seek_bytes iflag=fullblock conv=notrunc status=none; }
+    mkdir files
+    for nr in $(seq 600); do printf '%4095s\n' "block $nr"; done >files/large
+    ln files/large files/linked
+    setfacl -m u:1234:r files/large
+    # The first segment goes on in a partly written block, which version 0.7 does not pull again.
+    download 0 10000; download 500000 510000
+    pull
+    download 10000 500000; download 510000 1000000
+    pull
+    "$cairn" sync "$work/m1"
 elif $owned; then
     mkdir files
     for nr in $(seq 600); do printf '%4095s\n' "block $nr"; done >files/large
@@ -118,7 +135,7 @@ echo synced | dd of=synced conv=fsync status=none
 "$here/manifest.py" . away | gzip -9n >"$here/$name.manifest.gz"
 block=$("$cairn" fiemap synced | awk 'NR == 2 { print $3 }')
 # The journal on a cluster's disks may be so many seconds behind.
-! $owned || sleep 10
+if $owned || [ "$kind" = mirror ]; then sleep 10; fi
 cd /
 trap - EXIT
 kill_nodes

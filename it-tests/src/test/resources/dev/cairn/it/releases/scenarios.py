@@ -329,6 +329,21 @@ def stored_points(name):
     run('diff', '-r', 'out-tuesday/db', 'm1/.snapshots/tuesday/db')
 
 
+def stored_mirror(name):
+    """The stored mirror has wrong bytes. It says that it is in doubt, and ordinary pulls mend it."""
+    unpack(name, '.')
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(lambda nr: cairn('up', '--state', f'state{nr}', f'm{nr}'), (0, 1)))
+    compare(name, 'm0')
+    run('cmp', '-s', 'm0/download', 'm1/archive/download', code=1)
+    source = os.path.abspath('m0')
+    ssh = f"sh -c 'exec {os.environ['LAUNCHER']} mirror serve {source}'"
+    cairn('mirror', 'pull', '--ssh', ssh, f'a:{source}', 'm1/archive')
+    cairn('mirror', 'status', 'm1')
+    cairn('mirror', 'promote', 'm1/archive')
+    cairn('compare', 'm0', 'm1/archive')
+
+
 def stored_disks(name):
     """The disks of two machines bring the volume back without any state."""
     unpack(name, 'old')

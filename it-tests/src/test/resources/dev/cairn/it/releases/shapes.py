@@ -2,7 +2,7 @@
 
 One line for each exit code and HTTP status, and for each key of each JSON answer with its type. Commands and routes that the
 release does not have print nothing. The files *.shapes beside this script are its output."""
-import json, os, subprocess, sys, time, urllib.error, urllib.request
+import json, os, shutil, subprocess, sys, time, urllib.error, urllib.request
 
 os.chdir(sys.argv[2])
 SERVER_WAS_SLOW = '"volume_mounts": []'
@@ -122,6 +122,21 @@ if 'CAIRN_JSON' not in os.environ and cairn('snapshot create --json then m'):
         cairn('tier status --all m --json')
         cairn('tier verify cold m --json')
         until(lambda: '"point_sec"' in fetch('GET /status')[1])
+    if 'pull' in run('mirror --help').stdout:
+        os.mkdir('m/served')
+        shutil.copy('m/file', 'm/served')
+        served = os.path.abspath('m/served')
+        with open('ssh', 'w') as file:
+            file.write(f'exec {sys.argv[1]} mirror serve {served}')
+        os.chmod('ssh', 0o755)
+        cairn('up --state far-state --meta-size 1G --data-size 1G far')
+        cairn('mirror pull --json --name far --ssh ./ssh a:{served} far/copy', served=served)
+        for command in 'mirror status far', 'mirror status m', 'mirror verify --ssh ./ssh far/copy':
+            cairn(command + ' --json')
+        for command in 'mirror promote --dry-run far/copy', 'mirror promote far/copy', 'mirror forget far m':
+            cairn(command)
+        cairn('compare --json m/served far/copy')
+        cairn('down --state far-state')
 
 until(lambda: json.loads(fetch('GET /history')[1])['rows'])
 for route in 'GET /', 'GET /metrics', 'GET /status', 'GET /health', 'GET /ready', 'GET /history', 'GET /none', 'GET /sync', 'POST /mount':
