@@ -3,6 +3,7 @@ package dev.cairn.tier;
 import com.typesafe.config.ConfigUtil;
 import dev.cairn.linux.MountTable;
 import dev.cairn.text.ConfigText;
+import dev.cairn.text.Printable;
 import dev.cairn.tier.store.Places;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -21,6 +22,8 @@ public final class PolicyAdvice {
     /// The parser joins quoted strings that have no comma between them.
     private static final Pattern JOINED = Pattern.compile("[ ,;](\\*\\.|/|\\.\\w)|\\*\\.\\w+\\*\\.");
     private static final Pattern WORD_IN_BRACKETS = Pattern.compile("(?<!\\\\)(\\[[\\p{L}\\d ]{4,}]|\\{[^,}]*})");
+    /// A path of Windows whose backslashes were doubled. An escape is of use only before a sign.
+    private static final Pattern BACKSLASH_BETWEEN_NAMES = Pattern.compile("(?<!\\\\)\\\\[\\p{L}\\d_]");
 
     private PolicyAdvice() {}
 
@@ -100,7 +103,7 @@ public final class PolicyAdvice {
                 whyNoMatch(pattern.toString(), root, mountPoints).ifPresent(why -> warnings.add(
                         "\"%s\" in copy.%s matches nothing, because %s".formatted(pattern, only ? "only" : "except", why)));
                 likelySlip(pattern.toString(), root).ifPresent(slip -> warnings.add(
-                        "\"%s\" in copy.%s %s".formatted(pattern, only ? "only" : "except", slip)));
+                        "\"%s\" in copy.%s %s".formatted(Printable.of(pattern.toString()), only ? "only" : "except", slip)));
             }
         }
         for (var pattern : copy.except()) {
@@ -117,6 +120,9 @@ public final class PolicyAdvice {
     }
 
     private static Optional<String> likelySlip(String glob, Path root) {
+        if (glob.matches("(?s).*[\\p{Cntrl}&&[^\0]].*") || BACKSLASH_BETWEEN_NAMES.matcher(glob).find()) {
+            return Optional.of("has a backslash that does not separate names, but makes an escape: write / between names");
+        }
         if (JOINED.matcher(glob.replaceAll("\\{[^}]*}", "_")).find()) {
             return Optional.of("is one pattern: put each in its own double quotes, with commas between them");
         }

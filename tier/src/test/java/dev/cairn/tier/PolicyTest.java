@@ -70,6 +70,8 @@ class PolicyTest {
         assertThat(advice.apply("except = [\"\", \"home//a\", \"../home\", \"~/a\", \"/Home\", \"home/no/*\", \"/link\"]")).hasSize(7);
         assertThat(advice.apply("except = [\"/mnt/a/home/*\"]")).singleElement().asString().endsWith("mount point: write \"/home/*\"");
         assertThat(advice.apply("size-max = 0")).hasSize(1);
+        for (var windows : List.of("home\\raw", "home\\\\Scans", "home\\new"))
+            assertThat(advice.apply("only = [\"" + windows + "\"]")).singleElement().asString().endsWith("write / between names").hasLineCount(1);
     }
 
     @Test
