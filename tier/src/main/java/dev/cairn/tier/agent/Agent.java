@@ -2,6 +2,7 @@ package dev.cairn.tier.agent;
 
 import dev.cairn.text.Reason;
 import dev.cairn.tier.AgentStatus.Task;
+import dev.cairn.tier.AgentStatus;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.TierContext;
@@ -49,6 +50,10 @@ public final class Agent {
         policy = dir.policy();
         dir.pin(dir.tier());
         context = dir.open(store);
+    }
+
+    public AgentStatus status() {
+        return context.status();
     }
 
     /// Runs until the mount or the tier is gone, which is an exception.

@@ -4,6 +4,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.config.LogSetup;
 import dev.cairn.node.config.NodeConfig;
+import dev.cairn.text.Bytes;
 import dev.cairn.tier.MountedVolume;
 import dev.cairn.tier.PointFile;
 import dev.cairn.tier.PolicyAdvice;
@@ -43,7 +44,11 @@ final class TierRunCommand extends TierCommand.OfOneTier {
             if (point && state.exists(TierDirectory.RESTORING))
                 throw new CommandFailure("the restore is not complete: run 'cairn tier restore " + name + " DIR' again first");
             if (point) state.create(PointFile.REQUESTED);
-            new Agent(tier, Stores.open(latest.bucket(), latest), Agent.Settings.DEFAULT).run(once);
+            var agent = new Agent(tier, Stores.open(latest.bucket(), latest), Agent.Settings.DEFAULT);
+            agent.run(once);
+            var done = agent.status();
+            print("copied     %d files, %s", done.copiedFiles.get(), Bytes.human(done.copiedBytes.get()));
+            print("released   %d files, %s", done.releasedFiles.get(), Bytes.human(done.releasedBytes.get()));
             var trouble = point ? new PointFile(state).read().getTrouble() : "";
             if (!trouble.isEmpty()) throw new CommandFailure("the restore point is not complete: " + trouble);
         }
