@@ -58,8 +58,13 @@ public final class FileNames {
         return text(bytes.toByteArray());
     }
 
+    /// Whether the text stands for bytes that are not UTF-8.
+    public static boolean hasEscapes(String text) {
+        return !isAscii(text) && text.codePoints().anyMatch(FileNames::isEscape);
+    }
+
     public static byte[] bytes(String text) {
-        if (isAscii(text) || text.codePoints().noneMatch(FileNames::isEscape)) {
+        if (!hasEscapes(text)) {
             return text.getBytes(UTF_8);
         }
         var bytes = new ByteArrayOutputStream();

@@ -4,10 +4,12 @@ import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
+import com.google.gson.JsonParser;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import com.google.protobuf.MessageOrBuilder;
 import com.google.protobuf.util.JsonFormat;
+import dev.cairn.linux.FileNames;
 import java.io.IOException;
 import java.util.function.Consumer;
 
@@ -36,7 +38,11 @@ public final class Json {
     }
 
     public static String pretty(JsonElement json) {
-        return PRETTY.toJson(json);
+        return JsonNames.write(json, PRETTY::toJson);
+    }
+
+    public static String line(JsonElement json) {
+        return JsonNames.write(json, ONE_LINE::toJson);
     }
 
     public static JsonObject object(MessageOrBuilder message, Consumer<JsonObject> more) {
@@ -50,7 +56,7 @@ public final class Json {
     }
 
     public static String line(MessageOrBuilder message, Consumer<JsonObject> more) {
-        return PROTOBUF ? print(PRINTER.omittingInsignificantWhitespace(), message) : ONE_LINE.toJson(object(message, more));
+        return PROTOBUF ? print(PRINTER.omittingInsignificantWhitespace(), message) : line(object(message, more));
     }
 
     /// A line in protobuf's own mapping, without the fields that are empty: for what is stored.
@@ -60,7 +66,8 @@ public final class Json {
 
     private static String print(JsonFormat.Printer printer, MessageOrBuilder message) {
         try {
-            return printer.print(message);
+            var text = printer.print(message);
+            return FileNames.hasEscapes(text) ? line(JsonParser.parseString(text)) : text;
         } catch (InvalidProtocolBufferException e) {
             throw new IllegalStateException("only messages with an Any can be unprintable", e);
         }

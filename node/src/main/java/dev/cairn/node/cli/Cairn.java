@@ -6,7 +6,6 @@ import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Json;
-import dev.cairn.text.Numbers;
 import dev.cairn.text.Reason;
 import java.io.BufferedOutputStream;
 import java.io.FileDescriptor;
@@ -16,7 +15,6 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
-import java.util.OptionalLong;
 import java.util.concurrent.Callable;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
@@ -68,10 +66,7 @@ public final class Cairn implements Callable<Integer> {
     public static int run(CommandSet commands, Environment environment, String... args) {
         var out = new java.io.PrintWriter(environment.out(), true);
         var err = new java.io.PrintWriter(environment.err(), true);
-        int code = commandLine(commands, environment, args)
-                .registerConverter(Path.class, text -> path(environment, text))
-                .registerConverter(long.class, Cairn::number)
-                .registerConverter(Long.class, Cairn::number)
+        int code = OptionTypes.register(commandLine(commands, environment, args), environment::parsePath)
                 .setOut(out)
                 .setErr(err)
                 .setUsageHelpAutoWidth(false)
@@ -101,7 +96,7 @@ public final class Cairn implements Callable<Integer> {
 
     /// For the generators of man pages and completion; it cannot run a command.
     public static CommandLine allCommands(CommandSet commands) {
-        return commandLine(commands, null);
+        return OptionTypes.register(commandLine(commands, null), Path::of);
     }
 
     /// Knows the subcommand that is called, or all of them where none is: finding out what all of them look like takes
@@ -143,14 +138,6 @@ public final class Cairn implements Callable<Integer> {
         return type.getAnnotation(Command.class).name();
     }
 
-    private static Path path(Environment environment, String text) {
-        try {
-            return environment.parsePath(text);
-        } catch (IllegalArgumentException e) {
-            throw new CommandLine.TypeConversionException(e.getMessage());
-        }
-    }
-
     /// In a list of paths, picocli drops the converter's complaint, and only calls the argument unmatched.
     private static String cause(Environment environment, CommandLine.ParameterException wrong) {
         try {
@@ -160,14 +147,6 @@ public final class Cairn implements Callable<Integer> {
             return wrong.getMessage();
         } catch (IllegalArgumentException e) {
             return wrong.getMessage() + ": " + e.getMessage();
-        }
-    }
-
-    private static Long number(String text) {
-        try {
-            return Numbers.any(text);
-        } catch (NumberFormatException e) {
-            throw new CommandLine.TypeConversionException("'" + text + "' is not a 64-bit number: want decimal digits, or 0x and hexadecimal ones");
         }
     }
 
@@ -320,19 +299,6 @@ public final class Cairn implements Callable<Integer> {
         /// For a path among arguments that the option parser takes as words.
         public Path absolutePath(String text) {
             return environment().absolute(parsed(() -> environment().parsePath(text)));
-        }
-
-        public long size(String option, String text) {
-            return parsed(() -> Bytes.parse(text), why -> option + ": " + why);
-        }
-
-        /// The value of `--rate`, in bytes per second.
-        public long rate(String text) {
-            return parsed(() -> Bytes.parseRate(text), why -> "--rate: " + why);
-        }
-
-        public OptionalLong optionalSize(String option, String text) {
-            return text == null ? OptionalLong.empty() : OptionalLong.of(size(option, text));
         }
 
         /// A wrong command line that the option parser could not see.

@@ -69,6 +69,11 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
         return gone ? Optional.empty() : Optional.of(checked(mount, reply).getStatMore());
     }
 
+    /// Empty if the volume refuses, for example because only root may ask.
+    public final Optional<AdminReply> tryAsk(Path path, Consumer<AdminRequest.Builder> body) {
+        return Optional.of(call(path, request(body))).filter(reply -> reply.getErrno() == 0);
+    }
+
     public final StatVolumeReply statVolume(Path mount) {
         return ask(mount, request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume();
     }

@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.math.BigDecimal;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -39,7 +40,8 @@ class PrintedCommandsTest {
     private static CommandLine lenient() {
         return Commands.all().registerConverter(long.class, _ -> 1L).registerConverter(Long.class, _ -> 1L)
                 .registerConverter(int.class, _ -> 1).registerConverter(Integer.class, _ -> 1)
-                .registerConverter(BigDecimal.class, _ -> BigDecimal.ONE);
+                .registerConverter(Size.class, _ -> Size.ZERO).registerConverter(Rate.class, _ -> Rate.NONE)
+                .registerConverter(Duration.class, _ -> Duration.ZERO).registerConverter(BigDecimal.class, _ -> BigDecimal.ONE);
     }
 
     @Test

@@ -165,6 +165,29 @@ class VolumeCommandsTest {
         assertThat(run((_, _) -> totals(null), "quota", "set", "--user", "7", dir.toString()).code()).isEqualTo(2);
     }
 
+    @Test
+    void a_change_of_a_quota_says_what_holds_and_what_has_gone() {
+        var tree = TotalCounts.newBuilder().setKind(TotalCounts.Kind.PROJECT).setId(5).addAllCounts(List.of(3L, 10L, 2L, 1L)).setLimits(Limits.newBuilder().setHardBlocks(256));
+        var sent = new ArrayList<Limits>();
+        java.util.function.Function<String, String> quota = words -> run((_, request) -> switch (request.getBodyCase()) {
+            case SET_LIMITS -> {
+                sent.add(request.getSetLimits().getTotal().getLimits());
+                yield AdminReply.getDefaultInstance();
+            }
+            case STAT_MORE -> AdminReply.newBuilder().setStatMore(StatMoreReply.newBuilder().setProject(5).setMode(040755)).build();
+            case INO_PATH -> AdminReply.newBuilder().setInoPath(InoPathReply.newBuilder().setFound(true).setPath(ByteString.copyFromUtf8("a/alpha"))).build();
+            default -> totals(request.getGetTotals().getFirst().getKind() == TotalCounts.Kind.PROJECT ? tree : null);
+        }, ("quota " + words + " " + dir).split(" ")).out();
+        assertThat(quota.apply("set --project 5 --files 9")).startsWith("limits     of project 5: --files 9\nremoved    --size 1M;");
+        assertThat(quota.apply("change --project 5 --files 9")).isEqualTo("limits     of project 5: --size 1M --files 9\n");
+        assertThat(quota.apply("change --project 5 --size 0")).isEqualTo("limits     of project 5: none\nremoved    --size 1M\n");
+        assertThat(quota.apply("set --project 5 --size 0")).contains("--size 4K", "leave the option out");
+        assertThat(sent).containsExactly(Limits.newBuilder().setHardFiles(9).build(), Limits.newBuilder().setHardFiles(9).setHardBlocks(256).build(),
+                Limits.getDefaultInstance(), Limits.newBuilder().setHardBlocks(1).build());
+        assertThat(quota.apply("list")).endsWith("1048576  /a/alpha\n");
+        assertThat(quota.apply("list --json")).contains("\"path\":\"/a/alpha\"");
+    }
+
     private static AdminReply totals(TotalCounts.Builder total) {
         return AdminReply.newBuilder().setTotalsRead(total == null ? TotalsRead.newBuilder() : TotalsRead.newBuilder().addTotals(total)).build();
     }

@@ -64,7 +64,7 @@ public final class LimitTable {
                 exceeded.add("%s has %d files, its soft limit is %d".formatted(total.text(), files, limit.getSoftFiles()));
             if (limit.getSoftBlocks() != 0 && blocks > limit.getSoftBlocks())
                 exceeded.add(total.kind() == TotalCounts.Kind.XATTR ? "%s has the sum %d, its soft limit is %d".formatted(total.text(), blocks, limit.getSoftBlocks())
-                        : "%s has %d MiB, its soft limit is %d".formatted(total.text(), blocks >> 8, limit.getSoftBlocks() >> 8));
+                        : "%s has %.1f MiB, its soft limit is %.1f MiB".formatted(total.text(), blocks / 256.0, limit.getSoftBlocks() / 256.0));
         });
         return exceeded;
     }

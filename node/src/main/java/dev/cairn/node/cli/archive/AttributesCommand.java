@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.archive;
 
+import dev.cairn.node.cli.Size;
 import dev.cairn.proto.Restore;
 import dev.cairn.transaction.Errno;
 import java.nio.file.Path;
@@ -12,7 +13,7 @@ abstract class AttributesCommand extends ArchiveCommand {
     private static final int NANOSECOND_DIGITS = 9;
 
     @Option(names = {"-s", "--size"}, paramLabel = "SIZE", description = "The size, with a data_version.")
-    String size;
+    Size size;
 
     @Option(names = {"-o", "--offline"}, description = "Mark the whole file offline. Without this option it is a hole.")
     boolean offline;
@@ -32,7 +33,7 @@ abstract class AttributesCommand extends ArchiveCommand {
     final void restore(Long version, String ctime, Long project, String retention) {
         var restore = Restore.newBuilder().setOffline(offline);
         if (version != null) restore.setDataVersion(version);
-        if (size != null) restore.setSize(size("-s", size));
+        if (size != null) restore.setSize(size.bytes());
         if (ctime != null) restore.setCtimeSec(seconds(ctime)).setCtimeNsec(nanoseconds(ctime));
         if (crtime != null) restore.setCrtimeSec(seconds(crtime)).setCrtimeNsec(nanoseconds(crtime));
         if (project != null) restore.setProject(project);

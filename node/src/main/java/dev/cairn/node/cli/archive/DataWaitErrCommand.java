@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.archive;
 
+import dev.cairn.node.cli.Size;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.FailWaits;
@@ -21,10 +22,10 @@ final class DataWaitErrCommand extends VolumeCommand.AtDir {
     long version;
 
     @Option(names = {"-F", "--offset"}, paramLabel = "SIZE", description = "The first byte that will not come. Default: 0.")
-    String offset = "0";
+    Size offset = Size.ZERO;
 
     @Option(names = {"-C", "--count"}, paramLabel = "SIZE", description = "How many bytes. Default: all that follow.")
-    String count;
+    Size count;
 
     @Option(names = {"-O", "--op"}, split = ",", paramLabel = "OP", description = "Only calls of this kind: read, write, change_size.")
     List<Use> uses = List.of();
@@ -35,8 +36,8 @@ final class DataWaitErrCommand extends VolumeCommand.AtDir {
     @Override
     public void run() {
         if (errno == 0) throw usage("the error number must not be 0");
-        long first = size("-F", offset);
-        long end = count == null ? Long.MAX_VALUE - BLOCK : first + size("-C", count);
+        long first = offset.bytes();
+        long end = count == null ? Long.MAX_VALUE - BLOCK : first + count.bytes();
         var fail = FailWaits.newBuilder().setDataVersion(version).setErrno(Math.abs(errno)).setRange(BlockRange.newBuilder().setIno(ino)
                 .setFirst(first / BLOCK).setCount(Math.ceilDiv(end, BLOCK) - first / BLOCK));
         boolean reads = uses.contains(Use.read), writes = uses.contains(Use.write) || uses.contains(Use.change_size);

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.archive;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Size;
 import dev.cairn.proto.MoveBlocks;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -15,13 +16,13 @@ import picocli.CommandLine.Parameters;
             "goes up to the end of FROM."})
 final class MoveBlocksCommand extends RangeCommand {
     @Option(names = {"-f", "--from-offset"}, required = true, paramLabel = "SIZE", description = "Where the blocks are in FROM.")
-    String fromOffset;
+    Size fromOffset;
 
     @Option(names = {"-l", "--length"}, required = true, paramLabel = "SIZE", description = "How much to move.")
-    String length;
+    Size length;
 
     @Option(names = {"-t", "--to-offset"}, required = true, paramLabel = "SIZE", description = "Where they go in TO.")
-    String toOffset;
+    Size toOffset;
 
     @Parameters(index = "0", paramLabel = "FROM", description = "A regular file on a mounted volume.")
     Path from;
@@ -36,8 +37,8 @@ final class MoveBlocksCommand extends RangeCommand {
         if (source.errno() != 0) throw new CommandFailure(from + ": " + Libc.reason(source.errno()));
         var target = Libc.stat(FileNames.text(path));
         if (target.errno() == 0 && target.stat().device() != source.stat().device()) throw new CommandFailure(from + " and " + to + " are on two file systems");
-        var move = MoveBlocks.newBuilder().setFromIno(source.stat().inode()).setFromOffset(size("-f", fromOffset))
-                .setOffset(size("-t", toOffset)).setLength(size("-l", length));
+        var move = MoveBlocks.newBuilder().setFromIno(source.stat().inode()).setFromOffset(fromOffset.bytes())
+                .setOffset(toOffset.bytes()).setLength(length.bytes());
         carryOut(path, "taking %d bytes of %s, which gets a hole from byte %d on".formatted(move.getLength(), from, move.getFromOffset()),
                 request -> request.setTryMoveBlocks(move), request -> request.setMoveBlocks(move));
     }

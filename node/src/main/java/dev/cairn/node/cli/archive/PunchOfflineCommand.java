@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.archive;
 
+import dev.cairn.node.cli.Size;
 import dev.cairn.proto.PunchOffline;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -15,17 +16,17 @@ final class PunchOfflineCommand extends RangeCommand {
     long version;
 
     @Option(names = {"-o", "--offset"}, required = true, paramLabel = "SIZE", description = "Where to begin; whole blocks of 4K.")
-    String offset;
+    Size offset;
 
     @Option(names = {"-l", "--length"}, required = true, paramLabel = "SIZE", description = "Whole blocks of 4K.")
-    String length;
+    Size length;
 
     @Parameters(paramLabel = "FILE", description = "A regular file on a mounted volume.")
     Path file;
 
     @Override
     public void run() {
-        var punch = PunchOffline.newBuilder().setOffset(size("-o", offset)).setLength(size("-l", length)).setDataVersion(version);
+        var punch = PunchOffline.newBuilder().setOffset(offset.bytes()).setLength(length.bytes()).setDataVersion(version);
         carryOut(environment().absolute(file), "turning %d bytes from byte %d on into zeros".formatted(punch.getLength(), punch.getOffset()),
                 request -> request.setTryPunchOffline(punch), request -> request.setPunchOffline(punch));
     }

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
+import dev.cairn.node.cli.Size;
 import dev.cairn.proto.Release;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -18,10 +19,10 @@ final class ReleaseCommand extends RangeCommand {
     long version;
 
     @Option(names = {"-o", "--offset"}, paramLabel = "SIZE", description = "Where to begin; whole blocks of 4K. Default: 0.")
-    String offset = "0";
+    Size offset = Size.ZERO;
 
     @Option(names = {"-l", "--length"}, paramLabel = "SIZE", description = "Whole blocks of 4K. Default: all that follows.")
-    String length;
+    Size length;
 
     @Parameters(paramLabel = "FILE", description = "A regular file on a mounted volume.")
     Path file;
@@ -29,8 +30,8 @@ final class ReleaseCommand extends RangeCommand {
     @Override
     public void run() {
         var path = environment().absolute(file);
-        long from = size("-o", offset);
-        long bytes = length != null ? size("-l", length) : Math.max(0, Math.ceilDiv(bytesOf(path), BLOCK) * BLOCK - from);
+        long from = offset.bytes();
+        long bytes = length != null ? length.bytes() : Math.max(0, Math.ceilDiv(bytesOf(path), BLOCK) * BLOCK - from);
         var release = Release.newBuilder().setOffset(from).setLength(bytes).setDataVersion(version);
         carryOut(path, "releasing %d bytes from byte %d on, which only the archive has afterwards".formatted(bytes, from),
                 request -> request.setTryRelease(release), request -> request.setRelease(release));

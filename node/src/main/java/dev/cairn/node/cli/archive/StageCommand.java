@@ -4,6 +4,7 @@ import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Size;
 import dev.cairn.proto.MapExtents;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -34,10 +35,10 @@ final class StageCommand extends ArchiveCommand {
     Long version;
 
     @Option(names = {"-o", "--offset"}, paramLabel = "SIZE", description = "Where in FILE to begin; whole blocks of 4K. Default: 0.")
-    String offset = "0";
+    Size offset = Size.ZERO;
 
     @Option(names = {"-l", "--length"}, paramLabel = "SIZE", description = "Whole blocks of 4K. Default: all that follows in FILE.")
-    String length;
+    Size length;
 
     @Parameters(arity = "1..*", paramLabel = "PATH", description = "Files and directories on a mounted volume; with -V, the ARCHIVE to read from its beginning and the FILE to fill.")
     List<Path> paths;
@@ -59,7 +60,7 @@ final class StageCommand extends ArchiveCommand {
     private void fromFile(Path archive, Path path) throws IOException {
         var target = Libc.stat(FileNames.text(path));
         if (target.errno() != 0) throw new CommandFailure(path + ": " + Libc.reason(target.errno()));
-        long from = size("-o", offset), bytes = length != null ? size("-l", length) : Math.max(0, target.stat().bytes() - from);
+        long from = offset.bytes(), bytes = length != null ? length.bytes() : Math.max(0, target.stat().bytes() - from);
         long rest = target.stat().bytes() - from, ino = target.stat().inode();
         if (from % BLOCK != 0 || bytes % BLOCK != 0 && bytes < rest) throw new CommandFailure(path + ": the range does not consist of whole blocks of 4 KiB");
         if (rest < 0 || bytes > Math.ceilDiv(rest, BLOCK) * BLOCK)

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.archive;
 
+import dev.cairn.node.cli.Rate;
 import dev.cairn.proto.VerifyPass;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Printable;
@@ -29,7 +30,7 @@ final class TierVerifyCommand extends TierCommand.OfOneTier {
 
     @Option(names = "--rate", paramLabel = "SIZE", description = "Transfer at most this much per second. "
             + "Default: verify.rate of the policy.")
-    String rate;
+    Rate rate;
 
     @Option(names = "--thaw", description = "Have the cold objects of the share thawed, which costs money. Run it again when they are.")
     boolean thaw;
@@ -48,13 +49,13 @@ final class TierVerifyCommand extends TierCommand.OfOneTier {
         if (read != null && !read.matches("(100|[0-9]{1,2})%?")) {
             throw usage("--read: '" + read + "' is no share: want 0% to 100%");
         }
-        if (rate != null && rate(rate) < 1024) {
-            throw usage("--rate: " + rate + " is below 1K per second; give a unit, as in 50M");
+        if (Rate.NONE.equals(rate)) {
+            throw usage("--rate: a verification always has a limit; give one, as in 50M");
         }
         var tier = tier();
         var policy = tier.policy();
         int percent = read == null ? policy.verify().readPercent() : Integer.parseInt(read.replace("%", ""));
-        long bytesPerSecond = rate == null ? policy.verify().bytesPerSecond() : rate(rate);
+        long bytesPerSecond = rate == null ? policy.verify().bytesPerSecond() : rate.bytesPerSecond();
         try (var store = Stores.open(policy.bucket())) {
             var context = tier.open(store);
             try (var _ = context.volume()) {

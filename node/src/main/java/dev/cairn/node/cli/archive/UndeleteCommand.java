@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.archive;
 
-import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.DeletedFile;
@@ -61,9 +60,7 @@ final class UndeleteCommand extends VolumeCommand.Printing {
                 .filter(name -> name.startsWith(TierCopy.attribute("")) || name.startsWith(Tier.KEPT))
                 .mapToLong(name -> kept(above, name.substring(name.lastIndexOf('.') + 1))).max().orElse(0);
         long until = kept == 0 || kept == Policy.FOREVER.toSeconds() ? 0 : row.getDeletedSec() + kept;
-        var file = DeletedFile.newBuilder().setPath(path.toString()).setIno(row.getIno()).setSize(row.getSize()).setDeletedSec(row.getDeletedSec()).setUntilSec(until);
-        var bytes = ByteString.copyFrom(FileNames.bytes(path));
-        if (!bytes.isValidUtf8()) file.setPathBase64(bytes);
+        var file = DeletedFile.newBuilder().setPath(FileNames.text(path)).setIno(row.getIno()).setSize(row.getSize()).setDeletedSec(row.getDeletedSec()).setUntilSec(until);
         if (json) jsonLine(file);
         else print("%s  until %-16s %12d %s", TIME.format(Instant.ofEpochSecond(row.getDeletedSec())), until == 0 ? "-" : TIME.format(Instant.ofEpochSecond(until)), row.getSize(), path);
     }

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.files;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.proto.BenchReport;
 import java.io.IOException;
@@ -51,7 +52,7 @@ final class BenchCommand extends Cairn.Subcommand {
         progress().now("");
         var report = BenchReport.newBuilder();
         for (int i = 0; i < dirs.size(); i++) {
-            var directory = report.addDirectoriesBuilder().setDir(dirs.get(i).toString());
+            var directory = report.addDirectoriesBuilder().setDir(FileNames.text(dirs.get(i)));
             rates.get(i).forEach((phase, measured) -> directory.addRatesBuilder().setPhase(phase.text).setUnit(phase.unit).setMedian(median(measured)));
         }
         if (json) json(report);

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.files;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.Progress;
@@ -108,10 +109,8 @@ final class ChangesCommand extends VolumeCommand.AtPath {
     private void print(Cursor next) {
         if (held == null) return;
         var line = Change.newBuilder().setSeq(next.toString()).setWhat(held.getWhat().name().toLowerCase(Locale.ROOT)).setIno(held.getIno());
-        if (held.getDir() != 0 || held.getOldDir() == 0) line.setDir(held.getDir()).setPath(held.getPath().toStringUtf8());
-        if (held.getOldDir() != 0) line.setOldDir(held.getOldDir()).setOldPath(held.getOldPath().toStringUtf8());
-        if (!held.getPath().isValidUtf8()) line.setPathBase64(held.getPath());
-        if (!held.getOldPath().isValidUtf8()) line.setOldPathBase64(held.getOldPath());
+        if (held.getDir() != 0 || held.getOldDir() == 0) line.setDir(held.getDir()).setPath(FileNames.text(held.getPath().toByteArray()));
+        if (held.getOldDir() != 0) line.setOldDir(held.getOldDir()).setOldPath(FileNames.text(held.getOldPath().toByteArray()));
         jsonLine(line);
         held = null;
     }

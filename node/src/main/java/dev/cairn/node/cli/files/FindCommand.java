@@ -62,14 +62,9 @@ final class FindCommand extends VolumeCommand.Printing {
 
     // Names are bytes: what is not UTF-8 is printed as it is, and in JSON as base64.
     private void print(FindReply.Row row, boolean endsWithZero) {
-        if (json) {
-            var file = FoundFile.newBuilder().setPath(row.getPath().toStringUtf8()).setIno(row.getIno()).setType(row.getType()).setSize(row.getSize());
-            if (!row.getPath().isValidUtf8()) file.setPathBase64(row.getPath());
-            jsonLine(file);
-            return;
-        }
         var path = FileNames.text(row.getPath().toByteArray());
-        if (endsWithZero) printWithZero(path);
+        if (json) jsonLine(FoundFile.newBuilder().setPath(path).setIno(row.getIno()).setType(row.getType()).setSize(row.getSize()));
+        else if (endsWithZero) printWithZero(path);
         else print("%s", path);
     }
 }

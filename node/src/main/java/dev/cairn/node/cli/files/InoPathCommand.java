@@ -25,10 +25,9 @@ final class InoPathCommand extends VolumeCommand.AtDir {
         eachPage(mount(), request -> request.setInoPath(InoPath.newBuilder().setIno(number)), page -> {
             if (!page.getInoPath().getFound()) return;
             found++;
-            // Names are bytes: what is not UTF-8 is printed as it is, except in JSON, which has no way to say it.
-            var path = page.getInoPath().getPath();
-            if (json) inJson.addPaths(path.toStringUtf8());
-            else print("%s", FileNames.text(path.toByteArray()));
+            var path = FileNames.text(page.getInoPath().getPath().toByteArray());
+            if (json) inJson.addPaths(path);
+            else print("%s", path);
         });
         if (found == 0) throw new CommandFailure("inode " + ino + " has no path: it does not exist, or was deleted");
         if (json) json(inJson);

@@ -5,16 +5,16 @@ import dev.cairn.maintenance.mirror.MirrorTarget;
 import dev.cairn.maintenance.mirror.MirrorVolume;
 import dev.cairn.maintenance.mirror.Pull;
 import dev.cairn.maintenance.mirror.SourceAddress;
-import dev.cairn.node.cli.Count;
+import dev.cairn.node.cli.Rate;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.cli.VolumePath;
 import dev.cairn.proto.MirrorPulled;
-import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Reason;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -43,16 +43,16 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
     @Nullable String name;
 
     @Option(names = "--rate", paramLabel = "SIZE", description = "Receive at most so many bytes a second, such as 10M.")
-    @Nullable String rate;
+    Rate rate = Rate.NONE;
 
     @Option(names = "--warn-after", paramLabel = "TIME", description = "The age at which both sides raise mirror-behind. Default: 1 day.")
-    @Nullable String warnAfter;
+    @Nullable Duration warnAfter;
 
-    @Option(names = "--keep-last", paramLabel = "N", converter = Count.class,
+    @Option(names = "--keep-last", paramLabel = "N",
             description = "Keep the snapshots of so many pulls. Default: 24.")
     @Nullable Integer keepLast;
 
-    @Option(names = "--keep-daily", paramLabel = "N", converter = Count.class,
+    @Option(names = "--keep-daily", paramLabel = "N",
             description = "Also keep the last snapshot of so many days. Default: 30.")
     @Nullable Integer keepDaily;
 
@@ -66,7 +66,7 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
 
     @Option(names = "--compare-for", paramLabel = "TIME", description = "While a mirror of version 0.7 has uncompared files, compare "
             + "them until the pull has run so long. Default: 40 minutes, or a third of --warn-after if that is less.")
-    @Nullable String compareFor;
+    @Nullable Duration compareFor;
 
     @Mixin
     SshLink.Options ssh = new SshLink.Options();
@@ -74,16 +74,15 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
     @Override
     public void run() throws IOException {
         var options = options();
-        long bytesPerSecond = rate == null ? 0 : rate(rate);
-        var comparing = compareFor == null ? null : parsed(() -> Ages.parse(compareFor), why -> "--compare-for: " + why);
-        if (comparing != null && comparing.compareTo(MirrorRules.AGE_LIMIT_MAX) > 0) {
+        long bytesPerSecond = rate.bytesPerSecond();
+        if (compareFor != null && compareFor.compareTo(MirrorRules.AGE_LIMIT_MAX) > 0) {
             throw usage("--compare-for wants at most " + MirrorRules.AGE_LIMIT_MAX.toDays() + " days");
         }
         var path = MirrorCommand.locate(this, dir);
         boolean isNew = Files.notExists(path.live());
         try (var volume = new MirrorVolume(path.root()); var target = lockTarget(volume, path)) {
             var observer = new MirrorCommand.Observer(progress());
-            var pull = new Pull(target, options, observer).comparingFor(comparing);
+            var pull = new Pull(target, options, observer).comparingFor(compareFor);
             try {
                 show(progress().during(observer::text,
                         () -> pull.run(() -> new SshLink(ssh, options.source(), bytesPerSecond, environment()))));
@@ -117,14 +116,13 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
         if (name != null && !MirrorRules.isName(name)) {
             throw usage("--name wants up to 32 letters, digits, - and _, beginning with a letter or a digit");
         }
-        var limit = warnAfter == null ? null : parsed(() -> Ages.parse(warnAfter), why -> "--warn-after: " + why);
-        if (limit != null && !MirrorRules.isAgeLimit(limit)) {
+        if (warnAfter != null && !MirrorRules.isAgeLimit(warnAfter)) {
             throw usage("--warn-after wants a time from 1 second to " + MirrorRules.AGE_LIMIT_MAX.toDays() + " days");
         }
         if ((keepLast != null && (keepLast < 1 || keepLast > KEPT_MAX)) || (keepDaily != null && (keepDaily < 0 || keepDaily > KEPT_MAX))) {
             throw usage("--keep-last wants 1 or more, --keep-daily 0 or more, and each " + KEPT_MAX + " at most");
         }
-        return new Pull.Options(parsed(() -> SourceAddress.parse(source)), name, resync, skipsUnreadable, limit, keepLast, keepDaily);
+        return new Pull.Options(parsed(() -> SourceAddress.parse(source)), name, resync, skipsUnreadable, warnAfter, keepLast, keepDaily);
     }
 
     private void show(MirrorPulled pulled) {

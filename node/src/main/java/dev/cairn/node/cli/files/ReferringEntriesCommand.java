@@ -7,6 +7,7 @@ import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InoPathReply;
 import dev.cairn.proto.StatMore;
+import dev.cairn.text.Json;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -35,8 +36,8 @@ final class ReferringEntriesCommand extends VolumeCommand.AtDir {
             row.addProperty("dir", Long.toString(entry.getDir()));
             row.addProperty("pos", Long.toString(entry.getPos()));
             row.addProperty("type", type);
-            row.addProperty("name", entry.getPath().toStringUtf8());
-            print("%s", row);
+            row.addProperty("name", FileNames.text(entry.getPath().toByteArray()));
+            environment().out().println(Json.line(row));
             return;
         }
         print("dir %d pos %d type %d name %s", entry.getDir(), entry.getPos(), type, FileNames.text(entry.getPath().toByteArray()));

@@ -3,7 +3,6 @@ package dev.cairn.node.cli.files;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.cli.Count;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.ChangeSnapshots;
@@ -149,11 +148,11 @@ final class SnapshotCommand extends Cairn.Subcommand {
     @Command(name = "schedule", description = {"Sets or prints how many snapshots the volume makes and keeps by itself.", "",
         "A count that is not given stays as it is. A lower count deletes the oldest snapshots of its kind at once."})
     static final class Schedule extends VolumeCommand.AtDir {
-        @Option(names = "--hourly", paramLabel = "N", converter = Count.class, description = "Keep this many hourly snapshots.")
+        @Option(names = "--hourly", paramLabel = "N", description = "Keep this many hourly snapshots.")
         Integer hourly;
-        @Option(names = "--daily", paramLabel = "N", converter = Count.class, description = "Keep this many daily snapshots.")
+        @Option(names = "--daily", paramLabel = "N", description = "Keep this many daily snapshots.")
         Integer daily;
-        @Option(names = "--monthly", paramLabel = "N", converter = Count.class, description = "Keep this many monthly snapshots.")
+        @Option(names = "--monthly", paramLabel = "N", description = "Keep this many monthly snapshots.")
         Integer monthly;
 
         @Mixin

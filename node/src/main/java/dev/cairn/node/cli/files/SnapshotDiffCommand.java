@@ -102,15 +102,12 @@ final class SnapshotDiffCommand extends VolumeCommand.Printing {
         var line = SnapshotDifference.newBuilder().setWhat(word(row.getWhat())).setIno(row.getIno()).setDirectory(row.getDirectory())
                 .addAllChanges(row.getChangesList());
         if (row.hasPath()) {
-            line.setPath(row.getPath().toStringUtf8());
+            line.setPath(FileNames.text(row.getPath().toByteArray()));
         }
         if (row.getWhat() == What.RENAMED) {
-            line.setOldPath(row.getOldPath().toStringUtf8());
+            line.setOldPath(FileNames.text(row.getOldPath().toByteArray()));
         }
-        if (!row.getPath().isValidUtf8()) {
-            line.setPathBase64(row.getPath());
-        }
-        return row.getOldPath().isValidUtf8() ? line : line.setOldPathBase64(row.getOldPath());
+        return line;
     }
 
     private void summarise() {

@@ -9,7 +9,6 @@ import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.FileSum;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
-import dev.cairn.text.Json;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.HexFormat;
@@ -63,7 +62,7 @@ final class SumCommand extends EachFileCommand {
         // sha256sum begins a line with a backslash when the name in it is escaped.
         var escaped = name.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r");
         var mark = escaped.equals(name) ? "" : "\\";
-        if (json) print("%s", Json.line(FileSum.newBuilder().setPath(name).setSha256(hex(sum)).setRecorded(hex(known)).setRead(read)));
+        if (json) jsonLine(FileSum.newBuilder().setPath(name).setSha256(hex(sum)).setRecorded(hex(known)).setRead(read));
         else if (check) print("%s%s: %s", mark, escaped, differs ? "FAILED" : known.isEmpty() ? "OK (no earlier sum)" : "OK");
         else print("%s%s  %s", mark, hex(sum), escaped);
     }

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.files;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.proto.SumTree;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;
@@ -56,7 +57,7 @@ final class UsageCommand extends TotalsCommand {
 
     private UsageReport.Usage tree(Path dir) {
         var sum = ask(environment().absolute(dir), request -> request.setSumTree(SumTree.getDefaultInstance())).getSumTree();
-        return UsageReport.Usage.newBuilder().setName(dir.toString()).setFiles(sum.getFiles()).setBytes(sum.getBytes())
+        return UsageReport.Usage.newBuilder().setName(FileNames.text(dir)).setFiles(sum.getFiles()).setBytes(sum.getBytes())
                 .setOnlineBytes(sum.getOnlineBlocks() * BLOCK).setOfflineBytes(sum.getOfflineBlocks() * BLOCK).build();
     }
 

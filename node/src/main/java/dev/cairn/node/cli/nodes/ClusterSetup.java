@@ -8,6 +8,7 @@ import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.admin.StoppedUpgrade;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.ContainerChecks;
+import dev.cairn.node.cli.Size;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.LogSetup;
 import dev.cairn.node.config.NodeConfig;
@@ -28,7 +29,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Consumer;
 
@@ -128,7 +128,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
             return;
         }
         new Founding(state).create(listen.get(), own,
-                up.metaSize == null ? OptionalLong.empty() : OptionalLong.of(NewVolume.parse("--meta-size", up.metaSize)), up.compliance,
+                Size.bytesOf(up.metaSize), up.compliance,
                 up.policy());
         say("made a volume on " + String.join(", ", own.stream().map(Path::toString).toList()));
     }

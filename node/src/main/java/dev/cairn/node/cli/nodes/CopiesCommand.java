@@ -2,8 +2,8 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.cli.Count;
 import dev.cairn.node.cli.DryRun;
+import dev.cairn.node.cli.Rate;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.replication.map.Code;
@@ -27,13 +27,12 @@ import picocli.CommandLine.Parameters;
         "See docs/operations/disks.md."})
 final class CopiesCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofMinutes(2);
-    private static final long RATE_MIN_BYTES_PER_SECOND = 1024;
 
     @Option(names = "--data", paramLabel = "FORM",
             description = "Copies of file data, or parity as K+M: K is 2, 4 or 8, and any M disks may die, up to 3. Default: 2.")
     String data;
 
-    @Option(names = "--metadata", paramLabel = "N", converter = Count.class,
+    @Option(names = "--metadata", paramLabel = "N",
             description = "Copies of metadata, at least 2. Default: 3 where there is room.")
     Integer metadata;
 
@@ -42,7 +41,7 @@ final class CopiesCommand extends Cairn.Subcommand {
     String metadataOn;
 
     @Option(names = "--rate", paramLabel = "SIZE", description = "What repair may copy per second in all. Default: 200M for each device.")
-    String rate;
+    Rate rate;
 
     @Option(names = "--priority", paramLabel = "WHO",
             description = "Who comes first on a busy disk or link: programs or repair. The other keeps a fifth. Default: programs.")
@@ -113,6 +112,16 @@ final class CopiesCommand extends Cairn.Subcommand {
         if (metadataOn != null) {
             print("Metadata moves to the devices that --metadata-on %s prefers, if there are any.", metadataOn);
         }
+        if (rate != null) {
+            print("Rebuilds and moves copy %s.", rate.equals(Rate.NONE) ? "at the default rate"
+                    : "at most " + Bytes.human(rate.bytesPerSecond()) + " a second");
+        }
+        if (priority != null) {
+            print("On a busy disk, %s first.", priority.equals("repair") ? "the repair comes" : "programs come");
+        }
+        if (rebuildAfterSeconds != null && rebuildAfterSeconds > 0) {
+            print("The copies of an absent disk are rebuilt after %s.", Ages.text(Duration.ofSeconds(rebuildAfterSeconds)));
+        }
         if (tried.getShortfallBytes() > 0) {
             print("%s of copies find no room.", Bytes.human(tried.getShortfallBytes()));
         }
@@ -144,11 +153,8 @@ final class CopiesCommand extends Cairn.Subcommand {
         var settings = code.map(form -> "&data=" + form.toString().replace("+", "%2B")).orElse("")
                 + setting("--metadata", "metadata", metadata) + setting("--reserve", "reserve", reservedDisks)
                 + (metadataOn == null ? "" : "&metadata_on=" + metadataOn) + (priority == null ? "" : "&priority=" + priority)
-                + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate(rate));
+                + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate.bytesPerSecond());
         var dir = environment().absolute(dirArgument);
-        if (rate != null && rate(rate) > 0 && rate(rate) < RATE_MIN_BYTES_PER_SECOND) {
-            throw usage("--rate: %s is below 1K per second, so no rebuild would end; give a unit, as in 50M".formatted(rate));
-        }
         var node = NodeClient.mountedAt(environment(), dir);
         if (!settings.isEmpty()) {
             var tried = tryOrder(node, "do=try-set&force=" + force + settings, dryRun);

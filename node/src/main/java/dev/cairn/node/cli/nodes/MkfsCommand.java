@@ -10,6 +10,7 @@ import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.DryRun;
+import dev.cairn.node.cli.Size;
 import dev.cairn.proto.MadeVolume;
 import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.text.Bytes;
@@ -34,10 +35,10 @@ final class MkfsCommand extends Cairn.Subcommand {
     List<String> slots;
 
     @Option(names = {"-m", "--meta-size", "--max-meta-size"}, paramLabel = "SIZE", description = "Use only this much of META.")
-    String metaSize;
+    Size metaSize;
 
     @Option(names = {"-d", "--data-size", "--max-data-size"}, paramLabel = "SIZE", description = "Use only this much of DATA.")
-    String dataSize;
+    Size dataSize;
 
     @Option(names = {"-z", "--data-zone", "--data-alloc-zone-blocks"}, paramLabel = "BLOCKS", defaultValue = "0",
             description = "Divide DATA into zones of this many 4 KiB blocks; each mount fills its own zones while free ones remain. Default: no zones.")
@@ -89,7 +90,7 @@ final class MkfsCommand extends Cairn.Subcommand {
         var metaPath = environment().absolute(meta);
         var dataPath = environment().absolute(data);
         ContainerChecks.requirePersistent(List.of(metaPath, dataPath));
-        var request = new FormatRequest(metaPath, dataPath, optionalSize("-m", metaSize), optionalSize("-d", dataSize), quorum, zoneBlocks,
+        var request = new FormatRequest(metaPath, dataPath, Size.bytesOf(metaSize), Size.bytesOf(dataSize), quorum, zoneBlocks,
                 META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format, metadataCopies == null ? 0 : metadataCopies);
         var made = VolumeFormat.format(request, destroyed -> {
             destroyed.forEach(what -> progress().warn(what + ", which -f destroys"));

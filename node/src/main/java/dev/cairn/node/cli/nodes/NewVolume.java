@@ -5,9 +5,9 @@ import dev.cairn.block.FormatRequest;
 import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.cli.Size;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.text.Bytes;
@@ -30,7 +30,7 @@ record NewVolume(Environment environment, StateDirectory state) {
     private static final int METADATA_COPIES = 2;
     private static final long GIB = 1L << 30, META_BYTES_MAX = 64 * GIB, META_BYTES_MIN = 256L << 20, DATA_BYTES_MIN = 256L << 20;
 
-    void make(String metaSize, String dataSize, boolean compliance, Path mount) throws IOException {
+    void make(Size metaSize, Size dataSize, boolean compliance, Path mount) throws IOException {
         if (Files.exists(state.metaImage())) {
             if (!Files.exists(state.dataImage()))
                 throw new CommandFailure(state.metaImage() + " is there but not " + state.dataImage() + ": restore it, or move the other file away to make a new volume");
@@ -49,9 +49,9 @@ record NewVolume(Environment environment, StateDirectory state) {
     }
 
     /// The one sparse file of a cluster's machine, for metadata and data. That of an interrupted attempt is kept.
-    Path disk(String metaSize, String dataSize) throws IOException {
+    Path disk(Size metaSize, Size dataSize) throws IOException {
         long bytes = dataSize == null ? Math.max(roundDown(state.dir().toFile().getUsableSpace() / 4 * 3), 2 * DATA_BYTES_MIN)
-                : parse("--data-size", dataSize) + (metaSize == null ? 0 : parse("--meta-size", metaSize));
+                : dataSize.bytes() + (metaSize == null ? 0 : metaSize.bytes());
         if (!Files.exists(state.diskImage())) sparse(state.diskImage(), bytes);
         try (var file = new RandomAccessFile(state.diskImage().toFile(), "rw")) {
             file.setLength(Math.max(bytes, file.length()));
@@ -59,11 +59,11 @@ record NewVolume(Environment environment, StateDirectory state) {
         return state.diskImage();
     }
 
-    private void format(String metaSize, String dataSize, boolean compliance) throws IOException {
+    private void format(Size metaSize, Size dataSize, boolean compliance) throws IOException {
         // Files.getFileStore looks for the mount point, which a chroot may not have.
         long free = state.dir().toFile().getUsableSpace();
-        long metaBytes = metaSize == null ? Math.clamp(roundDown(free / 8 / METADATA_COPIES), META_BYTES_MIN, META_BYTES_MAX) : parse("--meta-size", metaSize);
-        long dataBytes = dataSize == null ? Math.max(roundDown(free / 4 * 3), DATA_BYTES_MIN) : parse("--data-size", dataSize);
+        long metaBytes = metaSize == null ? Math.clamp(roundDown(free / 8 / METADATA_COPIES), META_BYTES_MIN, META_BYTES_MAX) : metaSize.bytes();
+        long dataBytes = dataSize == null ? Math.max(roundDown(free / 4 * 3), DATA_BYTES_MIN) : dataSize.bytes();
         var slot = new QuorumSlot(0, LOOPBACK, LoopbackPorts.of(environment).next());
         var meta = state.dir().resolve("meta.img.new");
         var data = state.dir().resolve("data.img.new");
@@ -80,14 +80,6 @@ record NewVolume(Environment environment, StateDirectory state) {
         Files.move(data, state.dataImage(), StandardCopyOption.ATOMIC_MOVE);
         Files.move(meta, state.metaImage(), StandardCopyOption.ATOMIC_MOVE);
         environment.err().printf("cairn up: made a volume in %s: %s for metadata, %s for data%n", state.dir(), Bytes.human(metaBytes), Bytes.human(dataBytes));
-    }
-
-    static long parse(String option, String size) {
-        try {
-            return Bytes.parse(size);
-        } catch (IllegalArgumentException e) {
-            throw new CommandFailure(option + ": " + e.getMessage(), e, Cairn.USAGE);
-        }
     }
 
     private static void sparse(Path file, long bytes) throws IOException {

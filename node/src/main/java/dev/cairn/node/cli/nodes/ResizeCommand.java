@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Size;
 import dev.cairn.node.config.Advice;
 import dev.cairn.proto.Resized;
 import dev.cairn.text.Bytes;
@@ -24,10 +25,10 @@ final class ResizeCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);
 
     @Option(names = {"-m", "--meta-size"}, paramLabel = "SIZE", description = "New size of the volume on the metadata device, with all its copies.")
-    String metaSize;
+    Size metaSize;
 
     @Option(names = {"-d", "--data-size"}, paramLabel = "SIZE", description = "New size of the volume on the data device.")
-    String dataSize;
+    Size dataSize;
 
     @Option(names = "--json", description = "Print JSON.")
     boolean json;
@@ -38,8 +39,8 @@ final class ResizeCommand extends Cairn.Subcommand {
     @Override
     public void run() throws IOException {
         var sizes = new StringJoiner("&", "?", "").setEmptyValue("");
-        if (metaSize != null) sizes.add("meta=" + size("-m", metaSize));
-        if (dataSize != null) sizes.add("data=" + size("-d", dataSize));
+        if (metaSize != null) sizes.add("meta=" + metaSize.bytes());
+        if (dataSize != null) sizes.add("data=" + dataSize.bytes());
         var dir = environment().absolute(dirArgument);
         Resized resized;
         try {

@@ -4,6 +4,7 @@ import dev.cairn.linux.MountTable;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Rate;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.StateDirectory;
@@ -126,7 +127,7 @@ final class ScrubCommand extends Cairn.Group {
     static final class Start extends Action {
         @Option(names = "--rate", paramLabel = "SIZE", description = "Check at most this much per second, with all its copies. "
                 + "Default: as fast as each disk reads, in the time that programs leave it.")
-        String rate;
+        Rate rate;
 
         @Option(names = "--restart", description = "Start from the beginning instead of resuming.")
         boolean restart;
@@ -152,10 +153,8 @@ final class ScrubCommand extends Cairn.Group {
         }
 
         private long bytesPerSecond() {
-            if (rate == null) return 0;
-            long bytes = rate(rate);
-            if (bytes < 1024) throw usage("--rate: " + rate + " is below 1K per second; give a unit, as in 50M");
-            return bytes;
+            if (Rate.NONE.equals(rate)) throw usage("--rate: give a limit, as in 50M, or leave the option out");
+            return rate == null ? 0 : rate.bytesPerSecond();
         }
     }
 

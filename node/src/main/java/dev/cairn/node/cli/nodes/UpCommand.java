@@ -10,6 +10,7 @@ import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.DryRun;
+import dev.cairn.node.cli.Size;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
@@ -79,11 +80,11 @@ final class UpCommand extends StateCommand {
 
     @Option(names = "--meta-size", paramLabel = "SIZE",
             description = "Room for a new volume's metadata; its file holds two copies. Default: 1/16 of the free space, at most 64G.")
-    String metaSize;
+    Size metaSize;
 
     @Option(names = "--data-size", paramLabel = "SIZE",
             description = "Size of a new volume's data file. Default: three quarters of the free space.")
-    String dataSize;
+    Size dataSize;
 
     @Option(names = "--transport", paramLabel = "HOW",
             description = "auto, dev-fuse or io-uring: how requests travel between kernel and node. Later starts keep it. Default: auto.")

@@ -7,6 +7,7 @@ import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.cli.CommandRun;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.cli.Size;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.NodeReport;
@@ -131,7 +132,7 @@ class CommandLineTest {
         state.create();
         Files.writeString(state.dir().resolve("meta.img.new"), "left over");
         var environment = new Environment(System.out, System.err, java.util.Map.of(), dir, (_, _) -> null);
-        new NewVolume(environment, state).make("64M", "64M", false, dir.resolve("mnt"));
+        new NewVolume(environment, state).make(new Size(64 << 20), new Size(64 << 20), false, dir.resolve("mnt"));
         var config = NodeConfig.load(state.config());
         assertThat(config.volume()).isEqualTo(new NodeConfig.Devices(state.metaImage(), state.dataImage()));
         String fsid;
@@ -140,7 +141,7 @@ class CommandLineTest {
             assertThat(devices.label().slots().all()).hasSize(1);
         }
         Files.delete(state.config());
-        new NewVolume(environment, state).make("64M", "64M", false, dir.resolve("mnt"));
+        new NewVolume(environment, state).make(new Size(64 << 20), new Size(64 << 20), false, dir.resolve("mnt"));
         try (var devices = VolumeDevices.open(state.metaImage(), state.dataImage())) {
             assertThat(devices.label().fsidText()).isEqualTo(fsid);
         }
@@ -185,7 +186,7 @@ class CommandLineTest {
         assertThat(CommandRun.of(dir, "up", "--state", "x", "--meta-size", "many", "mnt").err()).contains("'many'");
         var state = new StateDirectory(dir.resolve("y"));
         state.create();
-        new NewVolume(new Environment(System.out, System.err, java.util.Map.of(), dir, (_, _) -> null), state).make("64M", "64M", false, dir.resolve("mnt"));
+        new NewVolume(new Environment(System.out, System.err, java.util.Map.of(), dir, (_, _) -> null), state).make(new Size(64 << 20), new Size(64 << 20), false, dir.resolve("mnt"));
         assertThat(CommandRun.of(dir, "up", "--state", "y", "--meta-size", "64M", "mnt").err()).contains("already");
         Files.writeString(dir.resolve("file"), "x");
         assertThat(CommandRun.of(dir, "up", "--state", "y", "file").err()).contains("not a directory");
