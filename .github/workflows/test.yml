@@ -19,7 +19,8 @@ concurrency:
 jobs:
   test:
     name: ./test ${{ matrix.words }}
-    runs-on: ubuntu-24.04
+    # The tests of the newest FUSE features skip before Linux 6.18, and a skip fails the run.
+    runs-on: ubuntu-26.04
     timeout-minutes: 90
     strategy:
       fail-fast: false
