@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -31,6 +32,18 @@ record Dashboard(Prometheus prometheus, String name, String volume) {
                 assertThat(shown.put(legend, Double.valueOf(value))).as("a second %s", legend).isNull();
             }
         });
+        return shown;
+    }
+
+    /// What Grafana shows as present values, by the panels' titles. Of a query over a range it takes the last value, however old that is.
+    Map<String, List<String>> presentValues() {
+        var shown = new TreeMap<String, List<String>>();
+        panels().filter(panel -> panel.root().render().contains("\"last")).forEach(panel -> targets(panel).forEach(target -> {
+            boolean isInstant = target.hasPath("instant") && target.getBoolean("instant");
+            for (var series : prometheus.query(isInstant ? query(target) : "last_over_time((" + query(target) + ")[1h:5s])")) {
+                shown.computeIfAbsent(panel.getString("title"), _ -> new ArrayList<>()).add(series.getStringList("value").get(1));
+            }
+        }));
         return shown;
     }
 

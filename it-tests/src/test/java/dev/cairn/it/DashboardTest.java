@@ -93,8 +93,15 @@ class DashboardTest {
             soon(() -> volume.df("metadata", "free") >= metadataFreeBefore - 16);
             agree(prometheus);
 
+            var fsid = status().getString("fsid");
+            assertThat(new Dashboard(prometheus, "cairn-details", fsid).presentValues()).containsEntry("Ready", List.of("1"));
             volume.down();
             soon(() -> prometheus.firing("CairnNodeDown"));
+            Scratch.eventually(() -> {
+                assertThat(new Dashboard(prometheus, "cairn-details", fsid).presentValues()).as("of a dead node").isEmpty();
+                assertThat(new Dashboard(prometheus, "cairn", fsid).presentValues()).as("of a dead node")
+                        .containsOnlyKeys("Health", "Nodes answering").containsEntry("Nodes answering", List.of("0"));
+            });
             if (!LONG) return;
             volume.up();
             soon(() -> !prometheus.firing("CairnNodeDown"));
