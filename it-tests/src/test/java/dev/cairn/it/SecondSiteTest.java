@@ -80,7 +80,7 @@ class SecondSiteTest {
         site.destroy();
         assertThat(doomed.waitFor()).isEqualTo(1);
 
-        site.run("mirror", "promote", mirror).orFail();
+        site.run((Object[]) RecoveryPage.words("cairn mirror promote MIRROR", mirror)).orFail();
         site.assertFilesIn(mirror);
         assertThat(mirror.resolve("a-large-file")).doesNotExist();
         assertThat(shell("cd %s/work/repo && git fsck --full --no-dangling >&2 && git rev-list --count HEAD", mirror)).asInt()
