@@ -88,6 +88,11 @@ class UpgradeTest {
     }
 
     @Test
+    void a_mirror_of_version_0_7_opens_and_its_wrong_bytes_are_mended() throws IOException {
+        play("stored_mirror", "0.7-mirror");
+    }
+
+    @Test
     void the_journal_on_the_disks_of_version_0_4_brings_its_cluster_back() throws IOException {
         play("stored_disks", "0.4-copies");
     }

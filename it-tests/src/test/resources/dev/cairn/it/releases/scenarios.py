@@ -336,6 +336,7 @@ def stored_mirror(name):
         list(pool.map(lambda nr: cairn('up', '--state', f'state{nr}', f'm{nr}'), (0, 1)))
     compare(name, 'm0')
     run('cmp', '-s', 'm0/download', 'm1/archive/download', code=1)
+    cairn('mirror', 'status', 'm1', code=1)
     source = os.path.abspath('m0')
     ssh = f"sh -c 'exec {os.environ['LAUNCHER']} mirror serve {source}'"
     cairn('mirror', 'pull', '--ssh', ssh, f'a:{source}', 'm1/archive')
