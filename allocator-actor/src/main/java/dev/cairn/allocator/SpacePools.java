@@ -29,9 +29,11 @@ public final class SpacePools {
     public static final int METADATA_BLOCK_BYTES = DeviceLabel.METADATA_BLOCK_BYTES;
     public static final int DATA_BLOCK_BYTES = DeviceLabel.DATA_BLOCK_BYTES;
 
+    private static final int LAST_FREE_PERCENT = 3;
+
     private record Share(ExtentSet metadata, ExtentSet data) {}
 
-    /// Of the blocks that have a place.
+    /// Of the size in `df`: the blocks that have a place, up to [#dataBlocksMax].
     private ReservePolicy policy;
     private long metadataEnd, dataEnd;
     private final long metadataFirst;
@@ -43,6 +45,7 @@ public final class SpacePools {
     private long metadataUsed;
     private long dataUsed;
     private long deletionExtentsMax = Long.MAX_VALUE;
+    private long dataBlocksMax = Long.MAX_VALUE;
     private final SnapshotBlocks metadataSnapshots = new SnapshotBlocks(), dataSnapshots = new SnapshotBlocks();
 
     /// A fresh volume: everything from the first usable block on is free.
@@ -82,7 +85,32 @@ public final class SpacePools {
     private void resize(long metadataBlocks, long dataBlocks) {
         metadataEnd = metadataBlocks;
         dataEnd = dataBlocks;
-        policy = new ReservePolicy(metadataBlocks - unplaced(Role.METADATA).blocks(), dataBlocks - unplaced(Role.DATA).blocks());
+        policy = new ReservePolicy(metadataBlocks - unplaced(Role.METADATA).blocks(), Math.min(placedDataBlocks(), dataBlocksMax));
+    }
+
+    public long placedDataBlocks() {
+        return dataEnd - unplaced(Role.DATA).blocks();
+    }
+
+    /// The free blocks beyond the size in `df`. Nobody gets them, and the planner takes as many places away as soon as it can.
+    public long excessDataBlocks() {
+        return Math.min(dataFree.blocks(), placedDataBlocks() - policy.dataBlocks());
+    }
+
+    public long grantableDataBlocks() {
+        return dataFree.blocks() - excessDataBlocks();
+    }
+
+    /// Lowers the size in `df` at once, wherever the free blocks lie. If it fell only when the planner can take their places away,
+    /// a later deletion would lower it. The journal does not have the limit, so the server repeats this call.
+    public void limitData(long limitBlocks) {
+        dataBlocksMax = Math.max(dataBlocksMax(limitBlocks), Math.max(1, placedDataBlocks() - dataFree.blocks()));
+        resize(metadataEnd, dataEnd);
+    }
+
+    /// The size under this limit. Files that have outgrown it keep a little free space, and the size follows their deletion down.
+    public long dataBlocksMax(long limitBlocks) {
+        return Math.max(limitBlocks, Math.min(dataBlocksMax, dataUsed + dataFirst + limitBlocks / 100 * LAST_FREE_PERCENT));
     }
 
     /// The block behind the last one of the space.
@@ -187,20 +215,20 @@ public final class SpacePools {
     /// The same of data. The last free blocks go only to mounts that could not even overwrite without them.
     public long dataRefill(HolderId holder) {
         long has = share(holder).data.blocks();
-        long ordinary = refill(has, policy.dataLowMark(), policy.dataTarget(), dataFree.blocks() - dataReserved(),
+        long ordinary = refill(has, policy.dataLowMark(), policy.dataTarget(), grantableDataBlocks() - dataReserved(),
                 shortOf(holder, share -> share.data, policy.dataLowMark()));
-        return Math.max(ordinary, Math.min(dataFree.blocks(), policy.lateMountBlocks() - has));
+        return Math.max(ordinary, Math.min(grantableDataBlocks(), policy.lateMountBlocks() - has));
     }
 
     /// The same for a mount whose `fallocate` waits for so many blocks. Each refill costs it a commit, so it gets up to 16 at once,
     /// but only a part of the free blocks that no other mount will miss.
     public long dataRefill(HolderId holder, long wantedBlocks) {
-        long spare = (dataFree.blocks() - dataReserved()) / 256;
+        long spare = (grantableDataBlocks() - dataReserved()) / 256;
         return Math.max(dataRefill(holder), Math.min(wantedBlocks, Math.min(16 * policy.dataTarget(), spare)));
     }
 
     private long dataReserved() {
-        return Math.min(dataFree.blocks(), policy.overwriteReserve());
+        return Math.min(grantableDataBlocks(), policy.overwriteReserve());
     }
 
     private static long refill(long has, long lowMark, long target, long free, long othersNeed) {
@@ -451,8 +479,9 @@ public final class SpacePools {
                         .setTotal(policy.metadataBlocks()).setUsed(metadataUsed + metadataFirst).setSnapshots(metadataSnapshots.kept().blocks())
                         .setFree(free).setReserved(metadataInPools() - free + journal).setHeld(metadataHeld - journal))
                 .setData(Space.newBuilder().setBlockBytes(DATA_BLOCK_BYTES)
-                        .setTotal(policy.dataBlocks()).setUsed(dataUsed + dataFirst).setSnapshots(dataSnapshots.kept().blocks())
-                        .setFree(dataFree.blocks() - dataReserved()).setReserved(dataReserved()).setHeld(dataHeld))
+                        .setTotal(placedDataBlocks() - excessDataBlocks()).setUsed(dataUsed + dataFirst)
+                        .setSnapshots(dataSnapshots.kept().blocks())
+                        .setFree(grantableDataBlocks() - dataReserved()).setReserved(dataReserved()).setHeld(dataHeld))
                 .setInodeCount(inodes).setSnapshotCount(dataSnapshots.count()).setDataSurplus(dataSurplus)
                 .setFreeExtents(dataFree.extents() + metadataAvail.extents() + metadataFreed.extents())
                 .setSnapshotExtents(dataSnapshots.extents() + metadataSnapshots.extents())

@@ -146,9 +146,10 @@ class OnceFullVolumeTest {
         order("snapshot create s0");
         perforate();
         rollSnapshots();
-        Scratch.eventually(() -> assertThat(status()).contains("rebuild-room-low", "the snapshots up to s1").doesNotContain("compacting"));
+        Scratch.eventually(() -> assertThat(status()).contains("rebuild-room-low").doesNotContain("compacting", "snapshots up to"));
+        assertThat(order("copies --reserve 1 --rebuild-after 2")).contains("The size in df will be about");
+        Scratch.eventually(() -> assertThat(status()).contains("the snapshots up to s1").doesNotContain("compacting"));
         assertFilesIn(".snapshots/s1");
-        order("copies --reserve 1 --rebuild-after 2");
         Scratch.eventually(() -> {
             if (status().contains("the snapshots up to s" + snapshotNr)) {
                 rollSnapshots();
@@ -173,13 +174,14 @@ class OnceFullVolumeTest {
         far.cairn(pull).orFail();
         perforate();
         far.cairn(pull).orFail();
+        order("copies --reserve 1");
         Scratch.eventually(() -> assertThat(status()).contains("the snapshots up to mirror-").doesNotContain("compacting"));
         // The files get new versions, so their moved blocks have to be compared.
         perforate();
         var outputs = new ArrayList<String>();
         Scratch.eventually(() -> {
             outputs.add(far.cairn(pull).out());
-            assertThat(status()).contains("the rebuild of any one disk would fit\n");
+            assertThat(status()).contains("the rebuild of any one disk would fit;");
         });
         assertThat(outputs).allSatisfy(output -> assertThat(output).contains("\"content_bytes\": 0,"));
         assertFilesIn(mirror.toString());

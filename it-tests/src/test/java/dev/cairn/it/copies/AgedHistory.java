@@ -88,6 +88,7 @@ final class AgedHistory extends ClusterHistory {
         age();
         if (rollsSnapshots) {
             rollSnapshots();
+            reserveLate();
         }
         time.sleep(upTo(10 * SECOND));
         failOneMachine();
@@ -125,6 +126,16 @@ final class AgedHistory extends ClusterHistory {
                 changes.add(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(old.getName()))));
         mount.spawn(() -> changes.forEach(change ->
                 mount.run(Hold.READ, null, tx -> tx.ask(ServerRequest.newBuilder().setChangeSnapshots(change)), () -> {})));
+    }
+
+    /// Compaction may store blocks twice only from now on. The order is refused if the files are too large for the reserve.
+    private void reserveLate() {
+        time.sleep(4 * SECOND);
+        var report = report().orElseThrow();
+        if (!report.getAwaitedSnapshot().isEmpty()) {
+            throw new Violation(Kind.SPACE, "compaction drains chunks without a reserve or a rebuild");
+        }
+        commands.manage(machines.getFirst(), ManageCopies.newBuilder().setPolicy(report.getPolicy().toBuilder().setReservedDisks(1)));
     }
 
     private void rollUntilCompacted() {

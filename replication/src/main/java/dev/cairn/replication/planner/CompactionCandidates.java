@@ -6,6 +6,7 @@ import dev.cairn.replication.map.Chunk;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.function.ToLongFunction;
 import org.jspecify.annotations.NullMarked;
 
 /// The chunks that compaction could empty, in the order in which it would. A chunk is **drained** when only snapshots have blocks in
@@ -69,12 +70,12 @@ final class CompactionCandidates {
         return fitting.subList(0, count);
     }
 
-    /// The drained ones, and the first of the others whose live blocks the budget covers.
-    static List<Candidate> affordable(List<Candidate> wanted, long budgetBytes) {
+    /// The drained ones, and the first of the others whose cost the budget covers.
+    static List<Candidate> affordable(List<Candidate> wanted, ToLongFunction<Candidate> costBytes, long budgetBytes) {
         long leftBytes = budgetBytes;
         var chosen = new ArrayList<Candidate>();
         for (var one : wanted) {
-            leftBytes -= one.liveBytes;
+            leftBytes -= costBytes.applyAsLong(one);
             if (one.drained || leftBytes >= 0) {
                 chosen.add(one);
             }

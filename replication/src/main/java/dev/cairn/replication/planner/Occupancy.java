@@ -1,14 +1,16 @@
 package dev.cairn.replication.planner;
 
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.RebuildForecast;
-import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.planner.CompactionCandidates.Candidate;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -31,10 +33,15 @@ public final class Occupancy {
 
     /// @param round           the chunks to empty now
     /// @param draining        the chunks that become free when snapshots expire, if refills spare them
-    /// @param besideSnapshots the round's chunks have to wait for that too
+    /// @param rebuildGaps     the round must not fill these
+    /// @param besideSnapshots the round's chunks are draining too
     /// @param blocked         lasting snapshots keep compaction from its goal
-    public record Plan(List<Extent> round, List<Extent> draining, boolean besideSnapshots, boolean blocked) {
-        public static final Plan NONE = new Plan(List.of(), List.of(), false, false);
+    public record Plan(List<Extent> round, List<Extent> draining, List<Extent> rebuildGaps, boolean besideSnapshots, boolean blocked) {
+        public static final Plan NONE = of(List.of(), false);
+
+        static Plan of(List<Extent> round, boolean blocked) {
+            return new Plan(round, List.of(), List.of(), false, blocked);
+        }
     }
 
     private final ChunkMap map;
@@ -48,6 +55,7 @@ public final class Occupancy {
     private final long usedBytes;
     private final long writersBytes;
     private final OptionalLong afterLossBytes;
+    private final OptionalLong limitBytes;
     /// The sizes to which the occupied chunks should shrink, the smallest first.
     private final long[] goalsBytes;
     private final int lastingCount;
@@ -65,7 +73,7 @@ public final class Occupancy {
         this.mayMove = mayMove;
         Piece.of(map, pools, spread, Role.DATA).forEach(piece -> (piece.free ? free : occupied).add(piece.chunk));
         occupiedBytes = occupied.stream().mapToLong(Chunk::bytes).sum();
-        totalBytes = pools.policy().dataBlocks() * Role.DATA.blockBytes();
+        totalBytes = pools.placedDataBlocks() * Role.DATA.blockBytes();
         usedBytes = pools.usedDataBlocks(new Extent(0, pools.end(Role.DATA))) * Role.DATA.blockBytes();
         writersBytes = spread.dataCapacityBytes() / 100 * Spares.WRITERS_RESERVE_PERCENT;
         afterLossBytes = spread.layout(Role.DATA).fatalDisks() < 2 ? OptionalLong.empty()
@@ -73,8 +81,8 @@ public final class Occupancy {
         var besideMetadata = LongStream.of(0, MetadataDemand.expectedBlocks(pools))
                 .map(blocks -> Math.max(blocks, pools.policy().metadataBlocks())).distinct()
                 .map(blocks -> spread.dataCapacityBytes(blocks * Role.METADATA.blockBytes()));
-        goalsBytes = Stream.of(besideMetadata, afterLossBytes.stream(),
-                RebuildRoom.dataLimitBytes(map.devices(), map.policy(), pools).stream()).flatMapToLong(goals -> goals).sorted().toArray();
+        limitBytes = RebuildRoom.dataLimitBytes(map.devices(), map.policy(), pools);
+        goalsBytes = Stream.of(besideMetadata, afterLossBytes.stream(), limitBytes.stream()).flatMapToLong(one -> one).sorted().toArray();
     }
 
     public List<Extent> freeChunks() {
@@ -84,17 +92,19 @@ public final class Occupancy {
     /// The free chunks that the goals need, from the highest address down. While twice as many are free, writers may choose any.
     public List<Extent> neededFreeChunks() {
         long neededBytes = totalBytes - goalsBytes[0];
-        return totalBytes - occupiedBytes > 2 * neededBytes ? List.of() : first(free.reversed(), neededBytes);
+        return totalBytes - occupiedBytes > 2 * neededBytes ? List.of() : first(freeChunks().reversed(), neededBytes);
     }
 
-    private static List<Extent> first(List<Chunk> chunks, long bytesMin) {
-        var taken = new ArrayList<Extent>();
-        for (long bytes = 0; bytes < bytesMin && taken.size() < chunks.size(); ) {
-            var next = chunks.get(taken.size());
-            taken.add(next.blocks());
-            bytes += next.bytes();
+    private static List<Extent> first(List<Extent> ranges, long bytesMin) {
+        int count = 0;
+        for (long bytes = 0; bytes < bytesMin && count < ranges.size(); count++) {
+            bytes += bytes(ranges.get(count).count());
         }
-        return taken;
+        return ranges.subList(0, count);
+    }
+
+    private static long bytes(long blocks) {
+        return blocks * Role.DATA.blockBytes();
     }
 
     private CompactionCandidates candidates(int snapshotCount) {
@@ -145,45 +155,69 @@ public final class Occupancy {
     /// The shares of the mounts do not count, because `df` on another machine does not show them as free.
     private long spareBytes() {
         return Placement.isMetadataScarce(pools) ? 0
-                : pools.dataFree().blocks() * Role.DATA.blockBytes() - totalBytes / 100 * FREE_PERCENT_MIN;
+                : bytes(pools.grantableDataBlocks() - pools.policy().dataBlocks() / 100 * FREE_PERCENT_MIN);
     }
 
     /// What compaction should do now. Nothing moves for a goal that cannot be reached.
     ///
-    /// @param starved the planner waits for room, so any free chunk helps
-    public Plan plan(boolean starved) {
+    /// @param starved   the planner waits for room, so any free chunk helps
+    /// @param lacksRoom some chunk in use cannot get its copies
+    public Plan plan(boolean starved, boolean lacksRoom) {
         var atOnce = starved ? round(withoutSnapshots().first(writersBytes / 2)) : List.<Extent>of();
         var missed = LongStream.of(goalsBytes).filter(goal -> !fitsInto(goal, Gaps.Length.LONG)).max();
         if (missed.isEmpty()) {
-            return new Plan(atOnce, List.of(), false, false);
+            return Plan.of(atOnce, false);
         }
         long goalBytes = missed.getAsLong();
-        // The most urgent goal comes first, and the others wait for repair.
-        boolean waits = goalBytes < goalsBytes[goalsBytes.length - 1] && map.missing().keySet().stream().anyMatch(map::isIn);
+        boolean isUrgent = goalBytes >= spread.dataCapacityBytes(pools.policy().metadataBlocks() * Role.METADATA.blockBytes());
+        boolean drains = compactedBytes() > goalBytes;
+        // Draining costs free space, so only a rebuild that waits or the operator's reserve justifies it.
+        boolean mayDrain = (isUrgent && lacksRoom) || limitBytes.orElse(Long.MAX_VALUE) <= goalBytes;
+        if (drains && !(mayDrain && fitsAfterExpiry(goalBytes))) {
+            return Plan.of(atOnce, (mayDrain || !map.policy().getReserveDeclined()) && !fitsAfterExpiry(goalBytes)
+                    && occupiedBytes - candidates(0).gainBytes() <= goalBytes);
+        }
+        // The less urgent goals wait for repair.
+        boolean waits = !isUrgent && map.missing().keySet().stream().anyMatch(map::isIn);
         // Each round walks over all files, so it does a little more than is needed.
-        long wantedBytes = occupiedBytes - goalBytes + writersBytes / 2;
-        if (compactedBytes() <= goalBytes) {
-            return new Plan(waits ? atOnce : round(withoutSnapshots().first(wantedBytes)), List.of(), false, false);
+        var wanted = (drains ? candidates(lastingCount) : withoutSnapshots()).first(occupiedBytes - goalBytes + writersBytes / 2);
+        var gaps = (isUrgent && lacksRoom) || !atOnce.isEmpty() || afterLossBytes.isEmpty() ? new ExtentSet() : rebuildGaps();
+        var chosen = gaps.isEmpty() ? wanted : sparing(gaps, wanted);
+        if (!drains) {
+            return new Plan(waits ? atOnce : round(chosen), List.of(), gaps.toList(), false, false);
         }
-        if (!fitsAfterExpiry(goalBytes)) {
-            return new Plan(atOnce, List.of(), false, occupiedBytes - candidates(0).gainBytes() <= goalBytes);
-        }
-        // The replacement of a dead disk brings the room for the next rebuild long before snapshots expire.
-        boolean awaitsDisk = afterLossBytes.equals(OptionalLong.of(goalBytes)) && map.devices().stream().anyMatch(Availability::isOut);
-        var wanted = candidates(lastingCount).first(wantedBytes);
-        var chosen = CompactionCandidates.affordable(wanted, awaitsDisk ? 0 : budgetBytes(wanted));
-        boolean moves = !waits && !awaitsDisk && atOnce.isEmpty() && mayMoveBesideSnapshots();
+        chosen = CompactionCandidates.affordable(chosen, Candidate::liveBytes, budgetBytes(wanted));
+        boolean moves = !waits && atOnce.isEmpty() && mayMoveBesideSnapshots();
         var draining = Stream.concat(chosen.stream(), wanted.stream().filter(one -> isMostlyDrained(one.chunk())))
                 .map(one -> one.chunk().blocks()).distinct().toList();
-        return new Plan(moves ? round(chosen) : atOnce, draining, moves, false);
+        return new Plan(moves ? round(chosen) : atOnce, draining, gaps.toList(), moves, false);
+    }
+
+    /// The longest gaps, as far as the rebuild of some disk would fit only because of them. Moves would fill exactly those first.
+    private ExtentSet rebuildGaps() {
+        long[] lackingBytes = RebuildRoom.capacitiesBytesMax(map.devices(), map.policy(), pools).map(room -> occupiedBytes - room)
+                .toArray();
+        long marginBytes = spread.chunkBytes() * spread.layout(Role.DATA).k();
+        var found = new Gaps(map, pools, spread, occupied, Gaps.Length.ANY)
+                .towards(LongStream.of(lackingBytes).max().orElse(0) + marginBytes);
+        long neededBytes = LongStream.of(lackingBytes).filter(lack -> lack <= bytes(found.blocks())).max().orElse(-marginBytes);
+        return new ExtentSet(first(found.toList().stream().sorted(Comparator.comparingLong(gap -> -gap.count())).toList(),
+                neededBytes + marginBytes));
+    }
+
+    /// The chunks whose blocks the other gaps hold. Each also takes its own gaps away from the moves.
+    private List<Candidate> sparing(ExtentSet gaps, List<Candidate> wanted) {
+        return CompactionCandidates.affordable(wanted, one -> one.chunk().bytes() - one.keptBytes()
+                - bytes(gaps.blocksWithin(one.chunk().blocks().start(), one.chunk().blocks().end())),
+                bytes(pools.dataFree().blocks() - gaps.blocks()) - (totalBytes - occupiedBytes) - writersBytes);
     }
 
     /// How much more may be stored twice: in all, half of the room that would be free otherwise. Earlier rounds may have worked on
     /// chunks that are not wanted now, as when a damaged file has stayed there.
-    private long budgetBytes(List<CompactionCandidates.Candidate> wanted) {
-        long twiceBlocks = Stream.concat(wanted.stream().map(CompactionCandidates.Candidate::chunk),
+    private long budgetBytes(List<Candidate> wanted) {
+        long twiceBlocks = Stream.concat(wanted.stream().map(Candidate::chunk),
                 occupied.stream().filter(this::isMostlyDrained)).distinct().mapToLong(this::keptBlocks).sum();
-        return Math.min(spareBytes(), (totalBytes - usedBytes - twiceBlocks * Role.DATA.blockBytes()) / 2);
+        return Math.min(spareBytes(), (bytes(pools.policy().dataBlocks() - twiceBlocks) - usedBytes) / 2);
     }
 
     private boolean isMostlyDrained(Chunk chunk) {
@@ -194,7 +228,7 @@ public final class Occupancy {
         return pools.dataSnapshots().kept().blocksWithin(chunk.blocks().start(), chunk.blocks().end());
     }
 
-    private static List<Extent> round(List<CompactionCandidates.Candidate> chosen) {
+    private static List<Extent> round(List<Candidate> chosen) {
         return chosen.stream().filter(one -> !one.drained()).limit(ROUND_CHUNKS_MAX).map(one -> one.chunk().blocks()).toList();
     }
 
@@ -237,7 +271,7 @@ public final class Occupancy {
 
     /// The verdict for a rebuild that is not sure to fit at normal speed. It denies the room only if the best case lacks it.
     private RebuildForecast.Verdict beyondMargins() {
-        long roomBytes = RebuildRoom.capacityBytesMax(map.devices(), map.policy(), pools);
+        long roomBytes = RebuildRoom.capacitiesBytesMax(map.devices(), map.policy(), pools).min().orElse(0);
         if (usedBytes > roomBytes) {
             // The blocks that compaction has stored twice are no reason to delete files.
             return fitsAfterExpiry(roomBytes) ? RebuildForecast.Verdict.SCATTERED : RebuildForecast.Verdict.LACKS_ROOM;

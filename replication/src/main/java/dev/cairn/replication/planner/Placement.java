@@ -50,7 +50,6 @@ public final class Placement {
     private final Spread spread;
     /// See [Occupancy#compactedBytes].
     private final long compactedBytes;
-    private final long dataLimitBytes;
     private final Cuts cuts;
     private final List<Piece> pieces;
     private final Spares spares;
@@ -62,7 +61,6 @@ public final class Placement {
         this.pools = pools;
         this.spread = spread;
         this.compactedBytes = compactedBytes;
-        dataLimitBytes = RebuildRoom.dataLimitBytes(map.devices(), map.policy(), pools).orElse(Long.MAX_VALUE);
         this.cuts = cuts;
         pieces = new ArrayList<>(Piece.of(map, pools, spread, Role.METADATA));
         Piece.of(map, pools, spread, Role.DATA).forEach(piece -> pieces.addAll(piece.cutAt(cuts.gaps)));
@@ -103,14 +101,13 @@ public final class Placement {
                 - spread.dataCapacityBytes(MetadataDemand.neededBlocks(pools) * Role.METADATA.blockBytes());
     }
 
-    /// The size beyond the operator's reserve. A reserve that the files have outgrown does not take the last free space.
+    /// The size beyond the operator's reserve, which `df` has stopped showing already.
     private long bytesBeyondLimit() {
-        long takenBytes = dataBytes() - freeDataBytes();
-        return health.converts || takenBytes >= dataLimitBytes ? 0 : Math.max(0, dataBytes() - dataLimitBytes);
+        return health.converts ? 0 : pools.excessDataBlocks() * Role.DATA.blockBytes();
     }
 
     private long dataBytes() {
-        return pools.policy().dataBlocks() * Role.DATA.blockBytes();
+        return pools.placedDataBlocks() * Role.DATA.blockBytes();
     }
 
     private long spareDataBytes() {
@@ -226,6 +223,7 @@ public final class Placement {
             defersRebuild = shortfallAfterCompactionBytes() > 0;
             rebuildShortfallBytes = shortfallBytes(neededBytes(Role.DATA) + spares.reserveForWriters(spread.dataCapacityBytes()));
         }
+        long dataLimitBytes = RebuildRoom.dataLimitBytes(map.devices(), map.policy(), pools).orElse(Long.MAX_VALUE);
         draft = new StepDraft(map, pools, spread, dataLimitBytes - dataBytes(), pass.chunksPerStep(map, spread));
         if (cuts.stored) {
             cuts.gaps.toList().forEach(gap -> map.chunks(Role.DATA, gap).forEach(part -> draft.change.addChunks(part.toMessage())));
@@ -261,7 +259,6 @@ public final class Placement {
             }
         }
         markUnverified();
-        // A reserve that the files have outgrown has to get the room of deleted files before writers do.
         boolean unfinished = lacksRoom || health.converts || dataBytes() > dataLimitBytes
                 || map.devices().stream().map(Removal::of).anyMatch(Removal::dropsRecord)
                 || irregular.stream().anyMatch(piece -> piece.chunk.copies().size() > spread.copies(piece.chunk.space()));

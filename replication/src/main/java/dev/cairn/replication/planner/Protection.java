@@ -57,7 +57,7 @@ public final class Protection {
                     + (Availability.isOut(device.getDevice()) ? 0 : device.getMissingBytes()));
         }
         if (report.hasUnconvertedBytes()) {
-            long usedBytes = (pools.policy().dataBlocks() - pools.dataFree().blocks()) * Role.DATA.blockBytes();
+            long usedBytes = (pools.placedDataBlocks() - pools.dataFree().blocks()) * Role.DATA.blockBytes();
             report.setConvertedBytes(usedBytes - report.getUnconvertedBytes());
         }
         return report.setPolicy(map.policy()).setDataCopies(spread.layout(Role.DATA).fatalDisks())

@@ -8,13 +8,15 @@ import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.map.Removal;
 import java.util.Collection;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import java.util.stream.LongStream;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
 /// Says how much data a volume may have, so that it can still be rebuilt after the loss of its worst disks.
@@ -35,7 +37,7 @@ public final class RebuildRoom {
         long leastBytes = Long.MAX_VALUE;
         for (int i = 0; i < lostDisks; i++) {
             var before = left;
-            for (var drive : largestDrives(before)) {
+            for (var drive : drivesBySize(before).map(drives -> drives.lastEntry().getValue()).toList()) {
                 var after = without(before, device -> Spread.drive(device).equals(drive));
                 var spread = new Spread(after, policy, 0);
                 if (spread.usable().isEmpty() || !spread.layout(Role.DATA).isComplete()) {
@@ -52,12 +54,14 @@ public final class RebuildRoom {
         return leastBytes == Long.MAX_VALUE ? OptionalLong.empty() : OptionalLong.of(Math.max(0, leastBytes));
     }
 
-    /// More data than this does not fit after the loss of the worst disk, even if the disks are filled to the last byte.
-    static long capacityBytesMax(Collection<VolumeDevice> devices, CopyPolicy policy, SpacePools pools) {
+    /// For each size of disk in each machine: more data than this does not fit after its loss, even if the others are filled to the
+    /// last byte.
+    static LongStream capacitiesBytesMax(Collection<VolumeDevice> devices, CopyPolicy policy, SpacePools pools) {
         var left = without(devices, Availability::isOut);
-        return largestDrives(left).stream().map(drive -> new Spread(without(left, one -> Spread.drive(one).equals(drive)), policy, 0))
+        return drivesBySize(left).flatMap(drives -> drives.values().stream())
+                .map(drive -> new Spread(without(left, one -> Spread.drive(one).equals(drive)), policy, 0))
                 .mapToLong(spread -> spread.dataCapacityBytes(Role.METADATA.blockBytes()
-                        * Math.min(pools.policy().metadataBlocks(), Placement.metadataBlocksWanted(pools, spread)))).min().orElse(0);
+                        * Math.min(pools.policy().metadataBlocks(), Placement.metadataBlocksWanted(pools, spread))));
     }
 
     private static List<VolumeDevice> without(Collection<VolumeDevice> devices, Predicate<VolumeDevice> lost) {
@@ -65,11 +69,12 @@ public final class RebuildRoom {
                 : DeviceTransitions.assumeLost(device)).toList();
     }
 
-    /// One of each machine.
-    private static List<String> largestDrives(List<VolumeDevice> devices) {
+    /// For each machine, one drive of each size.
+    private static Stream<NavigableMap<Long, String>> drivesBySize(List<VolumeDevice> devices) {
         return devices.stream().filter(device -> Availability.isIn(device) && Removal.of(device) == Removal.NONE)
                 .collect(Collectors.groupingBy(VolumeDevice::getNodeId, TreeMap::new,
                         Collectors.groupingBy(Spread::drive, TreeMap::new, Collectors.summingLong(Spread::bytes))))
-                .values().stream().map(drives -> Collections.max(drives.entrySet(), Map.Entry.comparingByValue()).getKey()).toList();
+                .values().stream().map(drives -> drives.entrySet().stream()
+                        .collect(Collectors.toMap(Map.Entry::getValue, Map.Entry::getKey, (first, _) -> first, TreeMap::new)));
     }
 }

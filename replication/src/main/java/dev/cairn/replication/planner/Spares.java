@@ -62,7 +62,7 @@ final class Spares {
     long reserveForWriters(long dataCapacityBytes) {
         var candidates = pieces.stream().filter(piece -> piece.spare && piece.chunk.space() == Role.DATA)
                 .sorted(Comparator.comparing(piece -> !isRegular.test(piece.chunk))).toList();
-        long gapBytes = (pools.policy().dataBlocks() - pools.usedDataBlocks(new Extent(0, pools.end(Role.DATA)))) * Role.DATA.blockBytes()
+        long gapBytes = (pools.placedDataBlocks() - pools.usedDataBlocks(new Extent(0, pools.end(Role.DATA)))) * Role.DATA.blockBytes()
                 - candidates.stream().mapToLong(piece -> piece.chunk.bytes()).sum();
         long wantedBytes = dataCapacityBytes / 100 * WRITERS_RESERVE_PERCENT - gapBytes;
         long reservedBytes = 0;

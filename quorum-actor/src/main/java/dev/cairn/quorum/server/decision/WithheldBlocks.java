@@ -22,8 +22,10 @@ public final class WithheldBlocks {
     }
 
     /// @param drainingChunks become free when snapshots expire
-    public void withhold(List<Extent> freeChunks, List<Extent> drainingChunks) {
+    /// @param rebuildGaps    a rebuild would need these, so the round must not fill them
+    public void withhold(List<Extent> freeChunks, List<Extent> drainingChunks, List<Extent> rebuildGaps) {
         blocks = new ExtentSet(freeChunks);
+        rebuildGaps.forEach(blocks::include);
         drainingChunks.forEach(blocks::include);
         hasDraining = !drainingChunks.isEmpty();
         Extent.of(round().getBlocksList()).forEach(blocks::include);

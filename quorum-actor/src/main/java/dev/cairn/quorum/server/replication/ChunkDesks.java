@@ -49,6 +49,7 @@ public final class ChunkDesks {
         mirror.startTerm(draft);
         maps.startTerm(draft);
         copies.startTerm(nowNanos);
+        placement.limitSize(draft);
     }
 
     public void tick(DecisionDraft draft, long nowNanos) {

@@ -96,8 +96,10 @@ final class CompactionDesk {
         return new Occupancy(state.chunks(), state.pools(), spread, blocks -> hasWorker && !stuck.overlaps(blocks), lastingCount);
     }
 
+    /// Draining waits for weeks at most, so a snapshot that the schedule keeps for months counts as lasting too.
     private List<SnapshotInfo> lastingSnapshots() {
-        return SnapshotKind.lasting(state.snapshots().list(), unixSeconds.getAsLong());
+        var all = state.snapshots().list();
+        return all.getSnapshotsList().stream().filter(one -> !SnapshotKind.goesSoon(one, all, unixSeconds.getAsLong())).toList();
     }
 
     void describe(CopiesReport.Builder report) {
@@ -108,14 +110,14 @@ final class CompactionDesk {
     }
 
     /// @param devices see [PlacementDesk#situation]
-    /// @param starved see [Occupancy#plan]
+    /// @param starved see [Occupancy#plan], also for `lacksRoom`
     /// @return whether it has looked at every chunk
-    boolean tick(DecisionDraft draft, List<Object> devices, boolean starved) {
+    boolean tick(DecisionDraft draft, List<Object> devices, boolean starved, boolean lacksRoom) {
         ticks++;
         var map = state.chunks();
         var pools = state.pools();
         var withheld = draft.dataChoice.withheld;
-        var situation = List.<Object>of(devices, workers);
+        var situation = List.<Object>of(devices, workers, lacksRoom);
         boolean changed = !situation.equals(surveyedSituation);
         if (!changed && ticks < surveyAtTick) {
             return false;
@@ -151,10 +153,11 @@ final class CompactionDesk {
         }
         // A device that is out for a moment would miss all the moves.
         if (!withheld.hasRound() && !workers.isEmpty() && spread.isAllIn()) {
-            plan = occupancy.plan(starved);
+            plan = occupancy.plan(starved, lacksRoom);
             beginRound(withheld, plan.round());
         }
-        withheld.withhold(withheld.hasRound() ? occupancy.freeChunks() : occupancy.neededFreeChunks(), plan.draining());
+        withheld.withhold(withheld.hasRound() ? occupancy.freeChunks() : occupancy.neededFreeChunks(), plan.draining(),
+                withheld.hasRound() ? plan.rebuildGaps() : List.of());
         nameSnapshots(withheld.hasRound() && plan.besideSnapshots());
         leftBytes = takenAtStart.keySet().stream().mapToLong(this::takenBlocks).sum() * Role.DATA.blockBytes();
         return true;

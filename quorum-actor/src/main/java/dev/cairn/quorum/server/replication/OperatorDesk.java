@@ -70,7 +70,7 @@ public final class OperatorDesk {
     public void manage(DecisionDraft draft, ServerRequest request, ManageCopies order) {
         try {
             boolean changes = order.getAddCount() > 0 || order.getRemoveCount() > 0 || order.hasPolicy() || order.getReplacedCount() > 0
-                    || order.getScrubbedCount() > 0 || order.getCancelCount() > 0;
+                    || order.getScrubbedCount() > 0 || order.getCancelCount() > 0 || order.getDryRun();
             var outcome = changes ? change(draft, order) : CopiesReport.getDefaultInstance();
             var report = protection.report(order.getWantsUsage()).setJournal(JournalPoints.summary(state).clearDevices())
                     .mergeFrom(outcome);
@@ -174,11 +174,15 @@ public final class OperatorDesk {
         int lacking = data.wanted().copies() - data.now().copies();
         int disks = Math.min(data.fatalDisks() - lacking, metadata.fatalDisks());
         var space = state.report().getData();
-        int rounds = before.k() == data.code().k() ? 0 : Conversion.rounds(before, data.code(), space.getUsed() * Role.DATA.blockBytes(),
+        long usedBytes = space.getUsed() * Role.DATA.blockBytes();
+        long capacityBytes = Placement.dataCapacityBytes(state.pools(), spread);
+        long allowedBytes = Role.DATA.blockBytes() * state.pools().dataBlocksMax(limitBytes.orElse(capacityBytes) / Role.DATA.blockBytes());
+        int rounds = before.k() == data.code().k() ? 0 : Conversion.rounds(before, data.code(), usedBytes,
                 (space.getTotal() - space.getUsed()) * Role.DATA.blockBytes());
         return CopiesReport.Outlook.newBuilder().setPolicy(policy).setConversionRounds(rounds)
-                .setDataBytes(Math.min(limitBytes.orElse(Long.MAX_VALUE), Placement.dataCapacityBytes(state.pools(), spread)))
-                .setDataBytesBefore(state.pools().policy().dataBlocks() * Role.DATA.blockBytes()).setFewestDisks(disks)
+                .setDataBytes(Math.max(usedBytes, Math.min(allowedBytes, capacityBytes)))
+                .setUsedBytes(usedBytes).setDataLimitBytes(Math.min(limitBytes.orElse(Long.MAX_VALUE), capacityBytes))
+                .setDataBytesBefore(space.getTotal() * Role.DATA.blockBytes()).setFewestDisks(disks)
                 .setFewestMachines(Math.min(Math.ceilDiv(disks, data.now().perMachine()), metadata.fatalMachines()));
     }
 

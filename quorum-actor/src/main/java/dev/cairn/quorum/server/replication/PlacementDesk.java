@@ -9,6 +9,7 @@ import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.map.Removal;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.PlanningPass;
+import dev.cairn.replication.planner.RebuildRoom;
 import dev.cairn.replication.planner.Spread;
 import java.util.ArrayList;
 import java.util.List;
@@ -84,6 +85,17 @@ public final class PlacementDesk {
         }
     }
 
+    /// Takes the operator's reserve out of `df`.
+    void limitSize(DecisionDraft draft) {
+        var pools = state.pools();
+        var sizes = pools.policy();
+        pools.limitData(RebuildRoom.dataLimitBytes(maps.map().devices(), maps.map().policy(), pools).orElse(Long.MAX_VALUE)
+                / Role.DATA.blockBytes());
+        if (!pools.policy().equals(sizes)) {
+            draft.pushGrowth();
+        }
+    }
+
     void tick(DecisionDraft draft) {
         var map = maps.map();
         var pools = state.pools();
@@ -91,9 +103,11 @@ public final class PlacementDesk {
         if (!map.hasOwnedDevices()) {
             return;
         }
+        limitSize(draft);
         var situation = situation();
         // On a large map, one look at every chunk is enough for a tick.
-        if ((compaction.tick(draft, situation, starved) && map.chunkCount() > CHUNKS_PER_TICK) || !maps.placesAreFree()) {
+        if ((compaction.tick(draft, situation, starved, lacksRoom) && map.chunkCount() > CHUNKS_PER_TICK)
+                || !maps.placesAreFree()) {
             return;
         }
         calmTicks = situation.equals(lastSeen) ? calmTicks + 1 : 0;

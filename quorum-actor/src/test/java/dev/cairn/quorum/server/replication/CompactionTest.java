@@ -3,16 +3,18 @@ package dev.cairn.quorum.server.replication;
 import static dev.cairn.quorum.server.replication.PlacedVolume.MIB;
 import static dev.cairn.quorum.server.replication.PlacedVolume.RID;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.within;
 
-import dev.cairn.allocator.ExtentSet;
-import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.RebuildForecast.Verdict;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.planner.Spread;
 import java.time.Duration;
@@ -21,7 +23,6 @@ import java.util.List;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -32,8 +33,6 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Tag("slow")
 @Tag("background")
 class CompactionTest {
-    private static final HolderId MOUNT = HolderId.mount(RID);
-
     private PlacedVolume volume;
     private SpacePools pools;
     private long movedBlocks;
@@ -50,6 +49,11 @@ class CompactionTest {
         return volume.order(ManageCopies.newBuilder().setPolicy(policy));
     }
 
+    private void reserveOneDisk() {
+        assertThat(order(volume.map.policy().toBuilder().setReservedDisks(1)).getRefused().getWhy()).isEmpty();
+        tick(1);
+    }
+
     /// Fills the volume with files of one size, and deletes this part of them.
     private void perforate(int fileBlocks, double part, long seed) {
         var random = new SplittableRandom(seed);
@@ -58,28 +62,10 @@ class CompactionTest {
         for (var extent : filled) {
             for (long at = extent.start(); at + fileBlocks <= extent.end(); at += fileBlocks) {
                 if (random.nextDouble() < part) {
-                    delete(new Extent(at, fileBlocks));
+                    volume.delete(new Extent(at, fileBlocks));
                 }
             }
         }
-    }
-
-    private void delete(Extent blocks) {
-        pools.freeDataInto(MOUNT, blocks);
-        pools.dataShare(MOUNT).toList().forEach(freed -> pools.returnData(MOUNT, freed));
-    }
-
-    /// Returns how many blocks have found room.
-    private long write(long blocks) {
-        long left = blocks;
-        for (long before = -1; left > 0 && left != before; ) {
-            before = left;
-            var granted = new ExtentSet(volume.draft.dataChoice.choose(RID, 0, 512)).takeLowest(left);
-            pools.grant(MOUNT, List.of(), granted);
-            granted.forEach(extent -> pools.useData(MOUNT, extent));
-            left -= Extent.blocks(granted);
-        }
-        return blocks - left;
     }
 
     private void tick(int count) {
@@ -101,20 +87,14 @@ class CompactionTest {
             if (round.getId() == 0 && version == volume.map.version()) {
                 return;
             }
-            Extent.of(round.getBlocksList()).forEach(range -> move(liveIn(range).toList()));
+            Extent.of(round.getBlocksList()).forEach(range -> move(volume.liveIn(range).toList()));
         }
         throw new AssertionError("compaction does not come to rest");
     }
 
-    private Stream<Extent> liveIn(Extent range) {
-        var live = new ExtentSet(pools.dataFree().outside(range));
-        pools.holders().forEach(holder -> pools.dataShare(holder).toList().forEach(live::exclude));
-        return live.toList().stream().flatMap(blocks -> pools.dataSnapshots().kept().outside(blocks).stream());
-    }
-
     private void move(List<Extent> blocks) {
-        movedBlocks += write(Extent.blocks(blocks));
-        blocks.forEach(this::delete);
+        movedBlocks += volume.write(Extent.blocks(blocks));
+        blocks.forEach(volume::delete);
     }
 
     private boolean isRebuiltWithout(int nr) {
@@ -186,11 +166,11 @@ class CompactionTest {
         assertThat(verdict()).isEqualTo(Verdict.AFTER_COMPACTION);
         settle();
         assertThat(movedBlocks).isBetween(1L, pools.policy().dataBlocks() / 5);
-        write(pools.policy().dataBlocks() / 8);
+        volume.write(pools.policy().dataBlocks() / 8);
         volume.snapshot(false);
         assertThat(verdict()).isEqualTo(Verdict.FITS);
         long free = pools.dataFree().blocks();
-        assertThat(write(free)).isEqualTo(free);
+        assertThat(volume.write(free)).isEqualTo(free);
         assertThat(verdict()).isEqualTo(Verdict.LACKS_ROOM);
     }
 
@@ -209,24 +189,27 @@ class CompactionTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"2, 4, 0.36, true", "4+2, 8, 0.35, false", "4+2, 8, 0.26, true"})
+    @CsvSource({"2, 4, 0.36, true", "4+2, 8, 0.35, false", "4+2, 8, 0.3, true"})
     void compaction_beside_rolling_snapshots_leaves_half_of_the_free_space(String form, int disks, double part, boolean scheduled) {
         make(form, 1, disks);
         perforate(12, part, 1);
-        long freeBlocks = pools.dataFree().blocks();
         volume.deleteSnapshot(volume.snapshot(scheduled));
         volume.snapshot(scheduled);
         volume.snapshot(scheduled);
         settle();
-        assertThat(volume.report().getAwaitedSnapshot()).isEqualTo("s3");
+        assertThat(movedBlocks).as("before the operator has chosen").isZero();
         assertThat(volume.report().getForecast().getReservable()).isTrue();
-        for (int hour = 0; hour < 6; hour++) {
-            assertThat(pools.dataFree().blocks()).isGreaterThanOrEqualTo(freeBlocks / 2 - 100L * hour);
-            write(100);
+        reserveOneDisk();
+        long freeBlocks = pools.grantableDataBlocks();
+        settle();
+        assertThat(volume.report().getAwaitedSnapshot()).isEqualTo("s3");
+        for (int hour = 0; hour < 12; hour++) {
+            assertThat(pools.grantableDataBlocks()).isGreaterThanOrEqualTo(freeBlocks / 2 - 50L * hour);
+            volume.write(50);
             volume.deleteSnapshot(volume.snapshot(scheduled) - 2);
             settle();
         }
-        assertThat(pools.dataFree().blocks()).isEqualTo(freeBlocks - 600);
+        assertThat(pools.grantableDataBlocks()).isCloseTo(freeBlocks - 600, within(64L));
         assertThat(verdict()).isEqualTo(Verdict.FITS);
         assertThat(volume.report().getAwaitedSnapshot()).isEmpty();
         assertThat(isRebuiltWithout(3)).isTrue();
@@ -235,12 +218,13 @@ class CompactionTest {
     @Test
     void moves_beside_snapshots_do_not_count_on_the_shares_of_other_mounts() {
         make("2", 1, 9);
-        perforate(64, 0.23, 1);
+        perforate(64, 0.36, 1);
         volume.join(RID + 1);
         volume.join(RID + 2);
         volume.snapshot(true);
+        reserveOneDisk();
         verdict();
-        Extent.of(volume.followRound(0).getBlocksList()).forEach(range -> move(liveIn(range).toList()));
+        Extent.of(volume.followRound(0).getBlocksList()).forEach(range -> move(volume.liveIn(range).toList()));
         assertThat(movedBlocks).isPositive();
         assertThat(volume.state.report().getData().getFree()).as("a tier's alarm").isGreaterThan(pools.policy().dataBlocks() / 20);
     }
@@ -249,13 +233,14 @@ class CompactionTest {
     void chunks_that_a_round_has_nearly_emptied_count_towards_the_half() {
         make("2", 1, 7);
         perforate(12, 0.36, 1);
-        long freeBlocks = pools.dataFree().blocks();
         volume.snapshot(true);
+        reserveOneDisk();
+        long freeBlocks = pools.grantableDataBlocks();
         for (int rounds = 0; rounds < 4; rounds++) {
             verdict();
             var round = volume.followRound(0);
             // One file in each chunk is damaged, and stays.
-            Extent.of(round.getBlocksList()).forEach(range -> move(liveIn(range).skip(1).toList()));
+            Extent.of(round.getBlocksList()).forEach(range -> move(volume.liveIn(range).skip(1).toList()));
             volume.followRound(round.getId());
             tick(70);
         }
@@ -267,7 +252,7 @@ class CompactionTest {
         make("2", 3, 9);
         order(volume.map.policy().toBuilder().setReservedDisks(1));
         settle();
-        perforate(12, 0.25, 1);
+        perforate(12, 0.4, 1);
         volume.snapshot(true);
         assertThat(isRebuiltWithout(3)).isTrue();
         assertThat(movedBlocks).isZero();
@@ -295,13 +280,58 @@ class CompactionTest {
     @Test
     void a_round_beside_snapshots_ends_when_programs_need_the_space() {
         make("4+2", 1, 8);
-        perforate(20, 0.25, 1);
+        perforate(20, 0.4, 1);
         volume.snapshot(true);
+        reserveOneDisk();
         verdict();
         assertThat(volume.followRound(0).getBlocksList()).isNotEmpty();
         volume.fill(0.85);
         verdict();
         assertThat(volume.followRound(0).getBlocksList()).isEmpty();
+    }
+
+    @Test
+    void a_declined_reserve_costs_no_free_space_but_a_waiting_rebuild_drains() {
+        make("4+2", 1, 8);
+        order(volume.map.policy().toBuilder().setReserveDeclined(true));
+        perforate(16, 0.35, 1);
+        volume.snapshot(true);
+        settle();
+        assertThat(movedBlocks).isZero();
+        assertThat(isRebuiltWithout(3)).isFalse();
+        assertThat(volume.report().getAwaitedSnapshot()).isEqualTo("s1");
+    }
+
+    @Test
+    void draining_does_not_wait_a_year_for_a_monthly_snapshot() {
+        make("4+2", 1, 8);
+        perforate(16, 0.35, 1);
+        volume.draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(SnapshotSchedule.newBuilder().setMonthly(12)));
+        volume.draft.emit(ServerEvent.newBuilder()
+                .setSnapshotCreated(SnapshotInfo.newBuilder().setNr(1).setName("monthly-1970-01").setScheduled(true)));
+        assertThat(isRebuiltWithout(3)).isFalse();
+        assertThat(movedBlocks).isZero();
+        assertThat(volume.report().getBlockingSnapshotsList()).containsExactly("monthly-1970-01");
+    }
+
+    @Test
+    void a_removal_announces_the_size_under_the_reserve_and_deleting_lowers_no_free_space() {
+        make("2", 1, 7);
+        reserveOneDisk();
+        settle();
+        var files = pools.dataFree().toList();
+        volume.fill(0.84);
+        assertThat(isRebuiltWithout(5)).isTrue();
+        var outlook = volume.order(ManageCopies.newBuilder().addRemove(5)).getCopiesReport().getOutlook();
+        settle();
+        assertThat(volume.totalBytes(Role.DATA)).isCloseTo(outlook.getDataBytes(), within(MIB)).isGreaterThan(outlook.getUsedBytes());
+        for (var file : files.stream().flatMap(volume::liveIn).flatMap(live -> live.pieces(4096).stream()).limit(10).toList()) {
+            long freeBlocks = pools.grantableDataBlocks();
+            volume.delete(file);
+            settle();
+            assertThat(pools.grantableDataBlocks()).isGreaterThan(freeBlocks - 16);
+        }
+        assertThat(volume.totalBytes(Role.DATA)).isCloseTo(outlook.getDataLimitBytes(), within(MIB));
     }
 
     @Test
@@ -361,7 +391,7 @@ class CompactionTest {
         var filled = pools.dataFree().toList();
         volume.fill(1);
         filled.stream().flatMap(blocks -> blocks.pieces(100).stream()).filter(two -> two.count() == 100)
-                .forEach(two -> delete(new Extent(two.start(), 50)));
+                .forEach(two -> volume.delete(new Extent(two.start(), 50)));
         volume.snapshot(false);
         long before = volume.totalBytes(Role.METADATA);
         volume.useMetadata(before * 2 / 5);
@@ -383,7 +413,7 @@ class CompactionTest {
         verdict();
         assertThat(volume.followRound(0).getBlocksList()).isNotEmpty();
         long free = pools.dataFree().blocks();
-        assertThat(write(free)).isEqualTo(free);
+        assertThat(volume.write(free)).isEqualTo(free);
         assertThat(volume.followRound(0).getBlocksList()).isEmpty();
     }
 
@@ -447,7 +477,7 @@ class CompactionTest {
         volume.useMetadata(volume.totalBytes(Role.METADATA) / 2);
         settle();
         assertThat(verdict()).isNotEqualTo(Verdict.FITS);
-        files.forEach(this::delete);
+        files.forEach(volume::delete);
         tick(30);
         settle();
         volume.fill(1);

@@ -37,6 +37,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /// The server's desks for copies, with one mount that follows at once and whose jobs take no time. No block has contents.
 public final class PlacedVolume {
@@ -45,26 +46,42 @@ public final class PlacedVolume {
     public static final long RID = 7;
     private static final HolderId MOUNT = HolderId.mount(RID);
 
-    public final ServerState state = new ServerState();
-    public final ChunkMap map = state.chunks();
-    public final DecisionDraft draft = new DecisionDraft(state);
-    final MapDesk maps = new MapDesk(state, _ -> true);
-    public final NodeTable nodes = new NodeTable(state, ServerSettings.DEFAULT);
-    public final DeviceDesk devices = new DeviceDesk(state, maps, nodes, ServerSettings.DEFAULT, _ -> true, this::seconds);
-    final CopyDesk copies = new CopyDesk(state, maps, devices, _ -> true);
-    final VerificationDesk verification = new VerificationDesk(state, maps, copies, _ -> true, this::seconds);
+    public final ServerState state;
+    public final ChunkMap map;
+    public final DecisionDraft draft;
+    final MapDesk maps;
+    public final NodeTable nodes;
+    public final DeviceDesk devices;
+    final CopyDesk copies;
+    final VerificationDesk verification;
     /// The mount ends each pass as soon as it is asked for.
     boolean verifies = true;
     long nowNanos;
     long tickBytesMax;
-    private final PlacementDesk placement = new PlacementDesk(state, maps, this::seconds);
-    private final ProtectionDesk protection =
-            new ProtectionDesk(state, copies, placement, verification, ServerSettings.DEFAULT, this::seconds);
-    private final OperatorDesk operators = new OperatorDesk(state, maps, new MirrorDesk(state, maps), copies, protection, this::seconds);
+    /// Runs at the end of each tick.
+    Runnable afterTick = () -> {};
+    private final PlacementDesk placement;
+    private final ProtectionDesk protection;
+    private final OperatorDesk operators;
     private final List<Extent> usedMetadata = new ArrayList<>();
+
+    private PlacedVolume(ServerState state) {
+        this.state = state;
+        map = state.chunks();
+        draft = new DecisionDraft(state);
+        maps = new MapDesk(state, _ -> true);
+        nodes = new NodeTable(state, ServerSettings.DEFAULT);
+        devices = new DeviceDesk(state, maps, nodes, ServerSettings.DEFAULT, _ -> true, this::seconds);
+        copies = new CopyDesk(state, maps, devices, _ -> true);
+        verification = new VerificationDesk(state, maps, copies, _ -> true, this::seconds);
+        placement = new PlacementDesk(state, maps, this::seconds);
+        protection = new ProtectionDesk(state, copies, placement, verification, ServerSettings.DEFAULT, this::seconds);
+        operators = new OperatorDesk(state, maps, new MirrorDesk(state, maps), copies, protection, this::seconds);
+    }
 
     /// One device of machine `a` with one copy of a little metadata and data.
     public PlacedVolume(long deviceBytes) {
+        this(new ServerState());
         long metadataBytes = Math.min(256 * MIB, deviceBytes / 8);
         var metadata = new Extent(0, metadataBytes / Role.METADATA.blockBytes());
         var data = new Extent(0, deviceBytes / 4 / Role.DATA.blockBytes());
@@ -78,10 +95,19 @@ public final class PlacedVolume {
 
     /// The two devices of mkfs.
     PlacedVolume(long metadataBytes, long dataBytes) {
+        this(new ServerState());
         new ServerCore(state, ServerSettings.DEFAULT).startTerm(VolumeGeometry.newBuilder().setFsid(1).setFormat(4).setMetadataCopies(2)
                 .setMetadataFirst(4).setMetadataBlocks(metadataBytes / Role.METADATA.blockBytes())
                 .setDataFirst(64).setDataBlocks(dataBytes / Role.DATA.blockBytes()).build(), 0, 0);
         draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(RID).setNodeId("mount")));
+    }
+
+    /// A new server with a copy of the state.
+    PlacedVolume fork() {
+        var fork = new PlacedVolume(ServerState.restore(state.snapshot()));
+        fork.nowNanos = nowNanos;
+        fork.usedMetadata.addAll(usedMetadata);
+        return fork;
     }
 
     private long seconds() {
@@ -124,9 +150,38 @@ public final class PlacedVolume {
     /// Puts this part of the free data to use, from the lowest address on.
     public void fill(double part) {
         var pools = state.pools();
-        var blocks = new ExtentSet(pools.dataFree().toList()).takeLowest((long) (pools.dataFree().blocks() * part));
-        pools.grant(MOUNT, List.of(), blocks);
-        blocks.forEach(extent -> pools.useData(MOUNT, extent));
+        use(new ExtentSet(pools.dataFree().toList()).takeLowest((long) (pools.grantableDataBlocks() * part)));
+    }
+
+    void use(List<Extent> blocks) {
+        state.pools().grant(MOUNT, List.of(), blocks);
+        blocks.forEach(extent -> state.pools().useData(MOUNT, extent));
+    }
+
+    /// Uses the blocks that refills give, and returns how many have found room.
+    long write(long blocks) {
+        long left = blocks;
+        for (long before = -1; left > 0 && left != before; ) {
+            before = left;
+            var granted = new ExtentSet(draft.dataChoice.choose(RID, 0, 512)).takeLowest(left);
+            use(granted);
+            left -= Extent.blocks(granted);
+        }
+        return blocks - left;
+    }
+
+    void delete(Extent blocks) {
+        var pools = state.pools();
+        pools.freeDataInto(MOUNT, blocks);
+        pools.dataShare(MOUNT).toList().forEach(freed -> pools.returnData(MOUNT, freed));
+    }
+
+    /// The blocks of files as they are now.
+    Stream<Extent> liveIn(Extent range) {
+        var pools = state.pools();
+        var live = new ExtentSet(pools.dataFree().outside(range));
+        pools.holders().forEach(holder -> pools.dataShare(holder).toList().forEach(live::exclude));
+        return live.toList().stream().flatMap(blocks -> pools.dataSnapshots().kept().outside(blocks).stream());
     }
 
     /// A further mount joins, and gets its full shares.
@@ -175,6 +230,7 @@ public final class PlacedVolume {
             List.copyOf(map.devices()).forEach(this::verified);
         }
         protection.tick();
+        afterTick.run();
         tickBytesMax = Math.max(tickBytesMax, draft.take().events().stream().mapToLong(ServerEvent::getSerializedSize).sum());
     }
 
@@ -251,7 +307,7 @@ public final class PlacedVolume {
         verify();
     }
 
-    /// No two copies overlap, each block in use is held somewhere, and `df` counts exactly the blocks that have a place.
+    /// No two copies overlap, each block in use is held somewhere, and `df` counts exactly the blocks that have a place, less the reserve.
     void verify() {
         var taken = new HashMap<Integer, ExtentSet>();
         for (var space : Role.values()) {
@@ -269,7 +325,8 @@ public final class PlacedVolume {
                     throw new AssertionError("no copy has some blocks of " + chunk);
                 }
             }
-            assertThat(map.chunks(space).stream().mapToLong(Chunk::bytes).sum()).isEqualTo(totalBytes(space));
+            long excessBytes = space == Role.DATA ? state.pools().excessDataBlocks() * space.blockBytes() : 0;
+            assertThat(map.chunks(space).stream().mapToLong(Chunk::bytes).sum()).isEqualTo(totalBytes(space) + excessBytes);
         }
         state.pools().verify(visitor -> usedMetadata.forEach(extent -> visitor.accept("a run", extent)));
     }
