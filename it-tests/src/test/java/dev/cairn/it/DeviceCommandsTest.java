@@ -17,6 +17,8 @@ import org.junit.jupiter.api.Test;
 /// `cairn device` and `cairn copies` on a real node with disks of its own.
 @Tag("slow")
 class DeviceCommandsTest {
+    private static final String SIZE = "The size in df will be about ";
+
     private static final Duration LIMIT = Duration.ofSeconds(90);
 
     private Path dir;
@@ -62,15 +64,18 @@ class DeviceCommandsTest {
             Files.delete(dir.resolve("large"));
             Scratch.refused(cairn("device", "replace", "--dry-run", first, second, dir), "is a disk of this node already");
             Scratch.refused(cairn("copies", "--rate", "50", dir), "give a unit");
-            cairn("device", "add", "--dry-run", small, dir).orFail();
+            assertThat(cairn("device", "add", "--dry-run", small, dir).orFail().out()).contains(SIZE);
             cairn("mkfs", "--dry-run", "-A", "-Q", "0,127.0.0.1", third, small).orFail();
-            assertThat(cairn("device", "replace", "--dry-run", first, third, dir).orFail().out()).contains("Device 0 is " + first);
-            assertThat(cairn("copies", "--dry-run", "--data", "1", dir).orFail().out()).contains("from 2 to 1");
+            var planned = cairn("device", "replace", "--dry-run", first, third, dir).orFail().out();
+            assertThat(planned).contains("Device 0 is " + first, SIZE);
+            assertThat(cairn("resize", dir).orFail().out()).contains(SIZE);
+            assertThat(cairn("copies", "--dry-run", "--data", "1", dir).orFail().out()).contains("from 2 to 1", SIZE);
             assertThat(Scratch.checksum(small)).isEqualTo(blank);
             assertThat(list().getDevicesList()).extracting(ClusterDevice::getState).containsExactly("in", "in");
 
             var replaced = TestVolume.cairn(RecoveryPage.words("cairn device replace NR DISK DIR", first, third, dir)).orFail();
-            assertThat(replaced.out()).contains("the rest fits; data has 2 copies", "no longer uses device 0", "any one device");
+            assertThat(replaced.out()).contains("the rest fits; data has 2 copies", "no longer uses device 0", "any one device",
+                    planned.substring(planned.indexOf(SIZE), planned.indexOf(", with ", planned.indexOf(SIZE))));
             assertThat(TestVolume.cairn(RecoveryPage.words("cairn device remove NR DIR", 2, dir)).orFail().out())
                     .contains("data has 1 copy");
             Scratch.eventually(() -> assertThat(list().getDevicesList()).extracting(ClusterDevice::getNr).containsExactly(3));
@@ -98,6 +103,7 @@ class DeviceCommandsTest {
 
             Scratch.refused(cairn("device", "replace", "0,1", small, dir), "would not fit");
             assertThat(cairn("device", "replace", "--dry-run", "0,1", large, dir).orFail().out()).contains("data.img", "the rest fits");
+            assertThat(cairn("device", "add", "--dry-run", large, dir).orFail().out()).contains(SIZE);
             assertThat(Scratch.checksum(small)).isEqualTo(blank);
             assertThat(list().getOwnDisks()).isFalse();
 

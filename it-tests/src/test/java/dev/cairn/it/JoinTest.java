@@ -71,7 +71,8 @@ class JoinTest {
         refused(c.join(token, "--device", blank), "the token has been used or has expired");
         refused(c.join(a.invite(), "--device", blank, "--device", Files.createLink(c.home.resolve("again"), blank)), "is listed twice");
         assertThat(Scratch.checksum(blank)).isEqualTo(untouched);
-        c.join(b.invite(), "--device", blank).orFail();
+        assertThat(c.join(b.invite(), "--dry-run", "--device", blank).orFail().out()).contains("The size in df will be about");
+        assertThat(c.join(b.invite(), "--device", blank).orFail().out()).contains("The size in df will be about");
         write(c, "three");
         b.awaitSurvivesOneMachine();
         aRetirementIsTakenBack(b);

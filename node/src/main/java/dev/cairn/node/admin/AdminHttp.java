@@ -36,6 +36,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
+import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -55,6 +56,7 @@ import org.slf4j.LoggerFactory;
 ///     /copies?do=list[&usage=true], /copies?do=set[&data=N|K+M][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
 ///     /copies?do=set[&metadata_on=auto|any|NR,...][&reserve=DISKS], /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
 ///     /copies?do=cancel&device=NR,..., /copies?do=try-set&..., /copies?do=try-replace&device=NR,...&node=NODE&bytes=BYTES[&force=true],
+///     /copies?do=try-size[&node=NODE&bytes=BYTES,...][&cancel=NR,...],
 ///     /copies?do=try-add&path=PATH, /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE], /clear-smart, /notify-test,
 ///     /acknowledge
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
@@ -271,6 +273,8 @@ public final class AdminHttp implements AutoCloseable {
             }
             case "try-replace" -> orders.tryReplace(devices(query), query.getOrDefault("node", ""), bytes(query, "bytes").orElse(0),
                     flag(query, "force"));
+            case "try-size" -> orders.trySize(query.getOrDefault("node", ""), list(query, "bytes", Long::valueOf),
+                    list(query, "cancel", Integer::valueOf));
             case "set", "try-set" -> orders.setPolicy(policy -> {
                 // A plus that was not escaped arrives as a space.
                 Optional.ofNullable(query.get("data")).ifPresent(form -> Code.parse(form.replace(' ', '+')).applyTo(policy));
@@ -284,12 +288,16 @@ public final class AdminHttp implements AutoCloseable {
                 Optional.ofNullable(query.get("metadata_on")).ifPresent(where -> CopyOrders.placeMetadata(policy, where));
                 return policy;
             }, flag(query, "force"), action.equals("try-set"));
-            default -> throw new IllegalArgumentException("want do=list, set, remove, cancel, try-add, try-set or try-replace");
+            default -> throw new IllegalArgumentException("want do=list, set, remove, cancel, try-add, try-set, try-size or try-replace");
         };
     }
 
     private static List<Integer> devices(Map<String, String> query) {
         return Stream.of(query.getOrDefault("device", "").split(",")).map(Integer::valueOf).toList();
+    }
+
+    private static <T> List<T> list(Map<String, String> query, String name, Function<String, T> parse) {
+        return Stream.of(query.getOrDefault(name, "").split(",")).filter(word -> !word.isEmpty()).map(parse).toList();
     }
 
     private VolumeOrders orders() {

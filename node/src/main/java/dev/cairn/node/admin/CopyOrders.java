@@ -1,16 +1,13 @@
 package dev.cairn.node.admin;
 
-import com.google.protobuf.ByteString;
-import dev.cairn.block.Disk;
 import dev.cairn.block.Formats;
+import dev.cairn.node.member.OwnDisks;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
-import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
-import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.replication.map.Removal;
 import java.io.IOException;
 import java.time.Duration;
@@ -102,9 +99,12 @@ public record CopyOrders(LocalVolume volume, Function<CopiesReport, ClusterCopie
 
     /// A dry run of a removal after the node has got one more disk.
     ClusterCopies tryReplace(List<Integer> numbers, String node, long diskBytes, boolean force) {
-        var disk = JournalArea.ofDisk(diskBytes).reserve(VolumeDevice.newBuilder().setUuid(ByteString.copyFromUtf8("dry run"))
-                .setNodeId(node).setFirstByte(Disk.FIRST_BYTE));
-        return view.apply(ask(ManageCopies.newBuilder().addAdd(disk).addAllRemove(numbers).setForce(force).setDryRun(true)));
+        return view.apply(ask(OwnDisks.dryRunWith(node, List.of(diskBytes)).addAllRemove(numbers).setForce(force)));
+    }
+
+    /// The size that the volume is heading for, if the node gets these disks and those removals are cancelled.
+    ClusterCopies trySize(String node, List<Long> disksBytes, List<Integer> cancelled) {
+        return view.apply(ask(OwnDisks.dryRunWith(node, disksBytes).addAllCancel(cancelled)));
     }
 
     ClusterCopies cancel(List<Integer> numbers) {

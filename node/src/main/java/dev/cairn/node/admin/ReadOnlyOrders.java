@@ -21,7 +21,7 @@ public final class ReadOnlyOrders {
             case "/check" -> !Boolean.parseBoolean(query.get("recount"));
             case "/disks" -> !query.containsKey("add");
             case "/copies" -> switch (query.getOrDefault("do", "")) {
-                case "list", "try-add", "try-replace", "try-set" -> true;
+                case "list", "try-add", "try-replace", "try-set", "try-size" -> true;
                 case "remove" -> Boolean.parseBoolean(query.get("dry_run"));
                 default -> false;
             };

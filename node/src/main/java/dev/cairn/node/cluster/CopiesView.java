@@ -125,11 +125,16 @@ public sealed class CopiesView permits PairView {
             var after = new CopiesView(CopiesReport.newBuilder().setPolicy(outlook.getPolicy()).setDataCopies(report.getDataCopiesAfter())
                     .setFewestMachines(outlook.getFewestMachines()).setFewestDisks(outlook.getFewestDisks()).build(), slots, nowSeconds,
                     false).copies();
-            copies.getOutlookBuilder().setDataForm(after.getDataForm()).setDataBytes(outlook.getDataBytes())
-                    .setDataBytesBefore(outlook.getDataBytesBefore()).setSurvives(after.getSurvives())
+            copies.setOutlook(sizes(outlook).setDataForm(after.getDataForm()).setSurvives(after.getSurvives())
                     .setConversionRounds(outlook.getConversionRounds())
-                    .setSurvivesMachines(after.getSurvivesMachines()).setSurvivesDevices(after.getSurvivesDevices());
+                    .setSurvivesMachines(after.getSurvivesMachines()).setSurvivesDevices(after.getSurvivesDevices()));
         }
+    }
+
+    public static ClusterCopies.Outlook.Builder sizes(CopiesReport.Outlook outlook) {
+        var sizes = ClusterCopies.Outlook.newBuilder().setDataBytes(outlook.getDataBytes()).setDataBytesBefore(outlook.getDataBytesBefore())
+                .setDataLimitBytes(outlook.getDataLimitBytes());
+        return outlook.hasUsedBytes() ? sizes.setUsedBytes(outlook.getUsedBytes()) : sizes;
     }
 
     ClusterDevice row(CopiesReport.Device found) {

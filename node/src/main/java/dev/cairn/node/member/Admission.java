@@ -53,6 +53,9 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
 
     /// Has all members try the ports of a machine that wants to join.
     PortsProbed probe(ProbePorts asked) {
+        if (asked.getDiskBytesCount() > 0) {
+            return outlook(asked.getDiskBytesList());
+        }
         var slots = labels.label().slots().all();
         var links = new ArrayList<>(slots.stream().map(slot -> PortProbe.port(slot.address(), slot.linkPort())).toList());
         var rule = history.known().map(HistoryRule::lagging);
@@ -67,6 +70,19 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
         var probed = PortProbe.fromMembers(asked, new LinkSettings(labels.label().fsid(), keyring, Map.of()), links,
                 Stream.concat(slots.stream().flatMap(slot -> PortProbe.ports(slot).stream()), links.stream()).toList());
         return rule.map(known -> probed.toBuilder().setJournal(known.journal()).build()).orElse(probed);
+    }
+
+    /// The answer is empty while a disk is out, because only the join decides which machine the new one replaces.
+    private PortsProbed outlook(List<Long> disksBytes) {
+        try {
+            var tried = server().manage(OwnDisks.dryRunWith("dry run", disksBytes).build(), ANSWER_WITHIN);
+            if (tried.hasOutlook() && devices(tried).stream().allMatch(Availability::isIn)) {
+                return PortsProbed.newBuilder().setOutlook(tried.getOutlook()).build();
+            }
+        } catch (QuorumException e) {
+            LOG.info("the dry run of a join gets no size: {}", e.getMessage());
+        }
+        return PortsProbed.getDefaultInstance();
     }
 
     synchronized JoinGranted admit(JoinRequest asked) throws IOException {

@@ -17,6 +17,7 @@ import dev.cairn.link.LinkSettings;
 import dev.cairn.node.config.SecretFiles;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.VolumeSecret;
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.JoinGranted;
 import dev.cairn.proto.JoinRequest;
 import dev.cairn.proto.JournalPoint;
@@ -59,7 +60,7 @@ public record Joining(StateDirectory state, JoinToken token, QuorumSlot address,
         }
         PortsProbed probed;
         try (var _ = listen(address.port()); var _ = listen(address.journalPort()); var _ = listen(address.linkPort())) {
-            probed = probe();
+            probed = probe(List.of());
         }
         var closed = new ArrayList<>(probed.getClosedList());
         closed.addAll(PortProbe.closed(address.address(), probed.getOpenList()));
@@ -103,8 +104,14 @@ public record Joining(StateDirectory state, JoinToken token, QuorumSlot address,
         }
     }
 
-    private PortsProbed probe() throws IOException {
-        var request = ProbePorts.newBuilder().setClaim(claim()).setAddress(address.address()).setPort(address.port()).build();
+    /// What the volume would be with this machine's blank disks. Empty if the inviter cannot tell.
+    public Optional<CopiesReport.Outlook> outlook(List<Long> disksBytes) throws IOException {
+        return Optional.of(probe(disksBytes)).filter(PortsProbed::hasOutlook).map(PortsProbed::getOutlook);
+    }
+
+    private PortsProbed probe(List<Long> disksBytes) throws IOException {
+        var request = ProbePorts.newBuilder().setClaim(claim()).setAddress(address.address()).setPort(address.port())
+                .addAllDiskBytes(disksBytes).build();
         try {
             return ask(PortProbe.SERVICE, request, PortsProbed.parser());
         } catch (IOException e) {

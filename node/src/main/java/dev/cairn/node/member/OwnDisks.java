@@ -236,6 +236,14 @@ public final class OwnDisks implements AutoCloseable {
                 : isIn(device) && !device.getNodeId().equals(self.getNodeId()) && keepers.get(key(disk)).failure().isPresent();
     }
 
+    /// An order that only tries out further blank disks of a node.
+    public static ManageCopies.Builder dryRunWith(String node, List<Long> disksBytes) {
+        var order = ManageCopies.newBuilder().setDryRun(true);
+        disksBytes.forEach(bytes -> order.addAdd(JournalArea.ofDisk(bytes).reserve(VolumeDevice.newBuilder()
+                .setUuid(ByteString.copyFromUtf8("dry run " + order.getAddCount())).setNodeId(node).setFirstByte(Disk.FIRST_BYTE))));
+        return order;
+    }
+
     /// Has the volume use what this node's disks have gained. The server moves the journal's replicas first, and the labels follow.
     public synchronized Resized grow() throws IOException {
         var before = devices();

@@ -9,6 +9,7 @@ import dev.cairn.node.admin.StoppedUpgrade;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.Size;
+import dev.cairn.node.cluster.CopiesView;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.LogSetup;
 import dev.cairn.node.config.NodeConfig;
@@ -20,13 +21,16 @@ import dev.cairn.node.member.Joining;
 import dev.cairn.node.member.MemberFile;
 import dev.cairn.node.member.Permission;
 import dev.cairn.node.stopped.StoppedVolume;
+import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.Member;
 import dev.cairn.quorum.history.HistoryRule;
 import java.io.IOException;
 import java.net.InetAddress;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -103,6 +107,20 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
             return "turn the volume in %s into a cluster, which cannot be undone".formatted(state.dir());
         }
         return token.map(known -> "join volume %016x".formatted(known.fsid())).orElse("start the volume in " + state.dir());
+    }
+
+    /// For a dry run. Only the inviter of a new machine can tell the size before the node runs.
+    Optional<ClusterCopies.Outlook> outlook() throws IOException {
+        if (token.isEmpty() || state.exists() || disks.isEmpty()) {
+            return Optional.empty();
+        }
+        var disksBytes = new ArrayList<Long>();
+        for (var disk : disks) {
+            try (var channel = FileChannel.open(disk)) {
+                disksBytes.add(channel.size());
+            }
+        }
+        return joining().outlook(disksBytes).map(outlook -> CopiesView.sizes(outlook).build());
     }
 
     private Permission permission() {

@@ -88,7 +88,7 @@ final class CopiesCommand extends Cairn.Subcommand {
     }
 
     /// @param tried the present state, with the outcome of the dry run
-    private void announce(ClusterCopies tried) {
+    private void announce(ClusterCopies tried, Path dir) {
         var after = tried.getOutlook().getDataForm();
         if (tried.hasParity() || after.contains("+")) {
             if (!after.equals(tried.getDataForm())) {
@@ -98,8 +98,9 @@ final class CopiesCommand extends Cairn.Subcommand {
         } else if (tried.hasDataCopiesAfter()) {
             announce("data", tried.getDataCopies(), tried.getDataCopiesAfter());
         }
-        if ((data != null || reservedDisks != null) && tried.hasOutlook()) {
-            print("%s", CopiesText.outlook(tried.getOutlook()));
+        if ((data != null || metadata != null || reservedDisks != null) && tried.hasOutlook()) {
+            print("With %s the volume survives %s.", CopiesText.form(after), tried.getOutlook().getSurvives());
+            print("%s", advice().withDir(dir).complete(SizeOutlook.text(tried.getOutlook())));
         }
         if (tried.getOutlook().getConversionRounds() > 1) {
             print("The conversion takes about %d rounds. Each borrows half of the free space, and ends with a walk over all files.",
@@ -167,7 +168,7 @@ final class CopiesCommand extends Cairn.Subcommand {
             if (priority != null && tried.filter(answer -> !answer.getPriority().isEmpty()).isEmpty()) {
                 throw new CommandFailure("the node's version lacks --priority; run 'cairn restart DIR' on each machine first");
             }
-            tried.filter(_ -> !json).ifPresent(this::announce);
+            tried.filter(_ -> !json).ifPresent(answer -> announce(answer, dir));
             if (dryRun.stops(this)) {
                 tried.filter(_ -> json).ifPresent(this::json);
                 return;

@@ -93,12 +93,6 @@ final class CopiesText {
                 Bytes.human(total), 100 * conversion.getBytesDone() / Math.max(1, total), state);
     }
 
-    /// What the volume will be after an order.
-    static String outlook(ClusterCopies.Outlook outlook) {
-        return "With %s the volume holds about %s of data (now %s), and survives %s.".formatted(form(outlook.getDataForm()),
-                Bytes.human(outlook.getDataBytes()), Bytes.human(outlook.getDataBytesBefore()), outlook.getSurvives());
-    }
-
     /// The commands that give a pair more copies.
     static void forPair(ClusterCopies copies, BiConsumer<String, String> line) {
         if (copies.getOwnDisks()) {

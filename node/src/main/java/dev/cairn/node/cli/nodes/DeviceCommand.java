@@ -66,6 +66,10 @@ final class DeviceCommand extends Cairn.Group {
             }
         }
 
+        void saySize(Optional<ClusterCopies.Outlook> outlook) {
+            outlook.map(SizeOutlook::text).ifPresent(this::say);
+        }
+
         /// Refuses a disk that holds something else, and returns its size in bytes. The node checks it again under its lock.
         long inspect(NodeClient node, Path disk, DryRun dryRun) throws IOException {
             var path = environment().absolute(disk);
@@ -217,9 +221,8 @@ final class DeviceCommand extends Cairn.Group {
             if (dryRun.wanted) {
                 long bytes = inspect(node(), disk, dryRun);
                 say("%s, with %s, gets the volume's label and its part of the copies.".formatted(disk, Bytes.human(bytes)));
-                if (json) {
-                    json(ClusterDevice.newBuilder().setPath(environment().absolute(disk).toString()).setSizeBytes(bytes));
-                }
+                report(ClusterDevice.newBuilder().setPath(environment().absolute(disk).toString()).setSizeBytes(bytes),
+                        SizeOutlook.withDisks(node(), List.of(bytes)));
             }
             if (dryRun.stops(this)) {
                 return;
@@ -227,10 +230,17 @@ final class DeviceCommand extends Cairn.Group {
             int nr = add(disk);
             var added = CopiesCommand.order(node(), "do=list").getDevicesList().stream().filter(device -> device.getNr() == nr).findFirst()
                     .orElseThrow(() -> new CommandFailure("device %d has been added, and somebody has removed it again".formatted(nr)));
-            if (json) {
-                json(added);
-            } else {
+            if (!json) {
                 print("%s is device %d, with %s. It gets its part in the background.", disk, nr, Bytes.human(added.getSizeBytes()));
+            }
+            report(added.toBuilder(), SizeOutlook.ofPresent(node()));
+        }
+
+        private void report(ClusterDevice.Builder device, Optional<ClusterCopies.Outlook> outlook) {
+            saySize(outlook);
+            if (json) {
+                outlook.ifPresent(device::setOutlook);
+                json(device);
             }
         }
     }
@@ -288,6 +298,7 @@ final class DeviceCommand extends Cairn.Group {
             if (tried.hasParity()) {
                 say("The volume then survives %s.".formatted(tried.getOutlook().getSurvives()));
             }
+            saySize(SizeOutlook.in(tried));
             // A server of version 0.4 does not count what is given up.
             long lostBytes = (tried.getGivenUpBytes() > 0 ? tried.getGivenUpBytes() : tried.getUnreachableBytes())
                     + tried.getUnreadableBytes();
@@ -314,8 +325,10 @@ final class DeviceCommand extends Cairn.Group {
                 progress().follow(() -> "emptying " + devices + activity(), () -> hasEnded(process, numbers));
             }
             if (json) {
-                json(latest.toBuilder().clearRemoved().addAllRemoved(numbers).setShortfallBytes(begun.getShortfallBytes())
-                        .setGivenUpBytes(begun.getGivenUpBytes()));
+                var result = latest.toBuilder().clearRemoved().addAllRemoved(numbers).setShortfallBytes(begun.getShortfallBytes())
+                        .setGivenUpBytes(begun.getGivenUpBytes());
+                SizeOutlook.in(begun).ifPresent(result::setOutlook);
+                json(result);
             } else if (!noWait) {
                 print("The volume no longer uses %s.", devices);
                 summary(latest);
@@ -331,12 +344,14 @@ final class DeviceCommand extends Cairn.Group {
                 throw new CommandFailure(("no removal of %s is under way; 'cairn device list DIR' shows the devices, "
                         + "and 'cairn device add PATH DIR' brings back one that has left").formatted(named));
             }
+            var outlook = SizeOutlook.keeping(node, removing);
             if (!dryRun.stops(this)) {
                 copies = CopiesCommand.order(node, "do=cancel&device=" + CopiesText.argument(removing));
             }
             say("The volume %s %s.".formatted(dryRun.wanted ? "would keep" : "keeps", CopiesText.devices(removing)));
+            saySize(outlook);
             if (json) {
-                json(copies);
+                json(outlook.map(copies.toBuilder()::setOutlook).orElse(copies.toBuilder()));
             }
         }
 

@@ -54,7 +54,11 @@ final class ResizeCommand extends Cairn.Subcommand {
         }
         resized.getDisksList().forEach(disk -> print("%s  %s, %s", disk.getPath(), Bytes.human(disk.getBytes()),
                 disk.getBytes() == disk.getBytesBefore() ? "as before" : "before " + Bytes.human(disk.getBytesBefore())));
-        if (!resized.hasDataBlocks()) return;
+        if (!resized.hasDataBlocks()) {
+            SizeOutlook.ofPresent(NodeClient.mountedAt(environment(), dir))
+                    .ifPresent(outlook -> print("%s", advice().withDir(dir).complete(SizeOutlook.text(outlook))));
+            return;
+        }
         say("metadata", "64KB", DeviceLabel.METADATA_BLOCK_BYTES, resized.getMetadataBlocksBefore(), resized.getMetadataBlocks());
         say("data", "4KB", DeviceLabel.DATA_BLOCK_BYTES, resized.getDataBlocksBefore(), resized.getDataBlocks());
     }

@@ -159,12 +159,17 @@ final class UpCommand extends StateCommand {
         // A disk with a label is refused later, with advice that fits it better.
         if (!state.exists()) former.checkNewVolume(dir, state,
                 isNew || token != null || cluster.disks().stream().anyMatch(disk -> DiskSearch.read(disk).isPresent()));
+        boolean resizes = !witness && (token != null || (state.exists() && !devices.isEmpty()));
         if (dryRun.wanted) print("would %s, and mount it at %s", cluster.rehearse(), dir);
+        if (dryRun.wanted && resizes)
+            advise("%s", cluster.outlook().map(SizeOutlook::text).orElse("The size in df is known only when this machine's node runs."));
         if (dryRun.stops(this)) return;
         start(state, dir, cluster);
         report(state, dir);
         boot.hint().ifPresent(hint -> print("at boot    %s", hint));
         if (listen != null) reportCluster(state, dir);
+        if (resizes) SizeOutlook.ofPresent(NodeClient.mountedAt(environment(), dir))
+                .ifPresent(outlook -> advise("size       %s", SizeOutlook.text(outlook)));
     }
 
     /// For a new volume.
