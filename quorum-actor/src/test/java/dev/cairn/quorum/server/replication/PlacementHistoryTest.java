@@ -66,7 +66,7 @@ class PlacementHistoryTest {
         volume.add("b", volume.totalBytes(Role.METADATA) + 6 * MIB);
         volume.settle();
 
-        assertThat(volume.order(ManageCopies.newBuilder().addRemove(2)).hasRefused()).isTrue();
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(2)).getRefused().getWhy()).contains("the copies would not fit");
     }
 
     @Tag("simulation")
