@@ -51,12 +51,14 @@ final class SpaceHistory {
     private final Omission omission;
     private final PlacedVolume volume = new PlacedVolume(DISK_BYTES);
     private final SpacePools pools = volume.state.pools();
-    private final SpaceOracle oracle = new SpaceOracle(volume, met);
+    private final SpaceOracle oracle;
     private final Code code;
     private final int machines;
 
     SpaceHistory(long seed, Omission omission) {
         this.omission = omission;
+        // Without a rule anything may break, so only the harm that the rule is there to prevent counts.
+        oracle = new SpaceOracle(volume, rule -> omission == Omission.NONE || rule == omission.rule, met);
         random = new SplittableRandom(seed);
         code = Code.parse(any(List.of("2", "2", "3", "2+1", "4+2", "4+2")));
         machines = any(List.of(1, 1, 3));
@@ -195,7 +197,7 @@ final class SpaceHistory {
             }
             work(round);
         }
-        throw oracle.violation(0, "compaction does not come to rest");
+        oracle.broken(0, "compaction does not come to rest");
     }
 
     /// The worker meets the files in no order of their blocks, so a round that ends early leaves each chunk half empty.

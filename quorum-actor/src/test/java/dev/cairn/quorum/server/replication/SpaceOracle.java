@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.IntPredicate;
 
 /// Holds a [SpaceHistory] to the four rules of free space in docs/architecture.md. It goes by `df` and by the answers to orders, and
 /// learns whether a rebuild fits by trying it on a copy of the volume.
@@ -19,11 +20,8 @@ final class SpaceOracle {
     static final class Violation extends AssertionError {
         private static final long serialVersionUID = 1;
 
-        final int rule;
-
-        Violation(int rule, String what) {
+        Violation(String what) {
             super(what);
-            this.rule = rule;
         }
     }
 
@@ -33,6 +31,7 @@ final class SpaceOracle {
     private static final long CHUNK_BYTES = 16 * MIB;
 
     private final PlacedVolume volume;
+    private final IntPredicate judges;
     private final Set<String> met;
     private final List<String> story = new ArrayList<>();
     private Optional<CopiesReport.Outlook> announced = Optional.empty();
@@ -44,7 +43,9 @@ final class SpaceOracle {
     private long metadataBytes;
     private long movedBlocks;
 
-    SpaceOracle(PlacedVolume volume, Set<String> met) {
+    /// @param judges by its number, whether a rule counts. Rule 0 stands for an exact `df`, and for work that comes to rest
+    SpaceOracle(PlacedVolume volume, IntPredicate judges, Set<String> met) {
+        this.judges = judges;
         this.volume = volume;
         this.met = met;
     }
@@ -54,9 +55,11 @@ final class SpaceOracle {
                 volume.report().getForecast().getVerdict()));
     }
 
-    Violation violation(int rule, String what) {
+    void broken(int rule, String what) {
         note(what);
-        return new Violation(rule, "rule %d: %s, after:\n%s".formatted(rule, what, String.join("\n", story)));
+        if (judges.test(rule)) {
+            throw new Violation("rule %d: %s, after:\n%s".formatted(rule, what, String.join("\n", story)));
+        }
     }
 
     private long freeBytes() {
@@ -92,7 +95,7 @@ final class SpaceOracle {
         long written = volume.write(part == 1 ? Long.MAX_VALUE : wantedBlocks);
         note("writing");
         if (written < wantedBlocks || written > data.getTotal() - data.getUsed()) {
-            throw violation(0, "df has shown %d free blocks, and %d were written".formatted(data.getFree(), written));
+            broken(0, "df has shown %d free blocks, and %d were written".formatted(data.getFree(), written));
         }
     }
 
@@ -105,13 +108,13 @@ final class SpaceOracle {
         long version = volume.map.version();
         var tried = volume.order(dryRun);
         if (volume.map.version() != version) {
-            throw violation(4, "a dry run has changed the map");
+            broken(4, "a dry run has changed the map");
         }
         var done = volume.order(order);
         note(TextFormat.printer().emittingSingleLine(true).printToString(order) + done.getRefused().getWhy());
         if (tried.hasRefused() != done.hasRefused()
                 || tried.getCopiesReport().getOutlook().getDataBytes() != done.getCopiesReport().getOutlook().getDataBytes()) {
-            throw violation(4, "the dry run and the real run announce different sizes");
+            broken(4, "the dry run and the real run announce different sizes");
         }
         if (!done.hasRefused()) {
             // Metadata that waits for room will take more than a command can know, because its own reserve grows with it.
@@ -140,7 +143,7 @@ final class SpaceOracle {
             note("draining");
             boolean reserves = volume.map.policy().getReservedDisks() > 0;
             if (!reserves && !awaitsCopies()) {
-                throw violation(2, "%d blocks are stored twice, without a reserve or a rebuild".formatted(twiceBlocks));
+                broken(2, "%d blocks are stored twice, without a reserve or a rebuild".formatted(twiceBlocks));
             }
             met.add(reserves ? "draining for a reserve" : "draining for a rebuild");
         }
@@ -150,9 +153,9 @@ final class SpaceOracle {
         long grownBytes = metadataBytes() - metadataBytes;
         // With parity, the disk that has got the metadata limits all others.
         if (before.isPresent() && !followsOrder && freeBytes() < freeBytesMin - Math.max(0, 2 * grownBytes) - ROUNDING_BYTES) {
-            throw violation(followsDeletion ? 1 : 2, "%d MiB should have stayed free".formatted(freeBytesMin / MIB));
+            broken(followsDeletion ? 1 : 2, "%d MiB should have stayed free".formatted(freeBytesMin / MIB));
         }
-        if (movedBlocks > 0 && grownBytes <= 0) {
+        if (judges.test(3) && movedBlocks > 0 && grownBytes <= 0) {
             before.ifPresent(this::requireRebuildsAsBefore);
         }
         if (!awaitsCopies()) {
@@ -168,7 +171,7 @@ final class SpaceOracle {
         int nr = working.get(story.size() % working.size());
         met.add("tried rebuilds");
         if (!rebuilds(volume.fork(), nr) && rebuilds(former, nr)) {
-            throw violation(3, "device %d can no longer be rebuilt".formatted(nr));
+            broken(3, "device %d can no longer be rebuilt".formatted(nr));
         }
     }
 
@@ -185,7 +188,7 @@ final class SpaceOracle {
         met.add(outlook.getDataLimitBytes() < outlook.getDataBytes() ? "outgrown limits" : "announced sizes");
         if (bytes < outlook.getDataLimitBytes() - CHUNK_BYTES * volume.map.devices().size()
                 || bytes > outlook.getDataBytes() + 2 * CHUNK_BYTES) {
-            throw violation(4, "the command has announced %d MiB".formatted(outlook.getDataBytes() / MIB));
+            broken(4, "the command has announced %d MiB".formatted(outlook.getDataBytes() / MIB));
         }
     }
 }
