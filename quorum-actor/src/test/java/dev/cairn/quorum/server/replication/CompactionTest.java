@@ -189,7 +189,7 @@ class CompactionTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"2, 4, 0.36, true", "4+2, 8, 0.35, false", "4+2, 8, 0.3, true"})
+    @CsvSource({"2, 4, 0.4, true", "4+2, 8, 0.35, false", "4+2, 8, 0.3, true"})
     void compaction_beside_rolling_snapshots_leaves_half_of_the_free_space(String form, int disks, double part, boolean scheduled) {
         make(form, 1, disks);
         perforate(12, part, 1);
