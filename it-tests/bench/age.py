@@ -130,6 +130,7 @@ def rebuild_seconds_per_mib(cleanup, form, aged):
         for nr in itertools.count(1):
             cairn("snapshot", "create", f"s{nr}", mount)
             cairn("snapshot", "delete", f"s{nr - 1}", mount)
+            cairn("copies", "--reserve", 1, mount)    # only a reserve lets compaction work ahead beside snapshots
             time.sleep(5)    # until the server has looked at the chunks again
             wait_until("the compaction", lambda: not copies(state)["compaction_bytes_left"])
             if copies(state)["rebuild_forecast"] == "fits":
