@@ -42,6 +42,8 @@ final class SpaceHistory {
         }
     }
 
+    /// Each multiple of this seed begins with a late reserve on a volume whose rebuild needs most of its longer gaps.
+    static final int NEEDS_GAPS_EVERY = 8;
     private static final int ROUNDS_MAX = 60;
     private static final long DISK_BYTES = 256 * MIB;
 
@@ -54,14 +56,16 @@ final class SpaceHistory {
     private final SpaceOracle oracle;
     private final Code code;
     private final int machines;
+    private final boolean needsGaps;
 
     SpaceHistory(long seed, Omission omission) {
         this.omission = omission;
         // Without a rule anything may break, so only the harm that the rule is there to prevent counts.
         oracle = new SpaceOracle(volume, rule -> omission == Omission.NONE || rule == omission.rule, met);
         random = new SplittableRandom(seed);
-        code = Code.parse(any(List.of("2", "2", "3", "2+1", "4+2", "4+2")));
-        machines = any(List.of(1, 1, 3));
+        needsGaps = seed % NEEDS_GAPS_EVERY == 0;
+        code = Code.parse(needsGaps ? "4+2" : any(List.of("2", "2", "3", "2+1", "4+2", "4+2")));
+        machines = needsGaps ? 1 : any(List.of(1, 1, 3));
         volume.afterTick = omission == Omission.RESERVE_LEAVES_DF_AT_ONCE ? () -> pools.limitData(Long.MAX_VALUE) : () -> {};
     }
 
@@ -73,6 +77,26 @@ final class SpaceHistory {
         IntStream.range(1, machines == 3 ? 9 : 7 + random.nextInt(3)).forEach(nr -> volume.add(machine(nr), DISK_BYTES));
         volume.order(ManageCopies.newBuilder().setPolicy(code.applyTo(CopyPolicy.newBuilder().setRebuildAfterSeconds(1))));
         volume.settle();
+        if (needsGaps) {
+            volume.fill(1);
+            deleteFiles(0.4, 45, 900);
+            volume.snapshot(true);
+            rest();
+            reserve(1);
+        } else {
+            age();
+        }
+        for (int i = 0; i < events; i++) {
+            happen();
+        }
+        // An announced size must also be the final one.
+        while (pools.dataSnapshots().count() > 0) {
+            delete("a snapshot", this::deleteSnapshot);
+        }
+        delete("most files", () -> deleteFiles(0.9));
+    }
+
+    private void age() {
         int choice = random.nextInt(4);
         if (choice == 0) {
             chooseReserve();
@@ -87,14 +111,6 @@ final class SpaceHistory {
         if (choice > 1) {
             chooseReserve();
         }
-        for (int i = 0; i < events; i++) {
-            happen();
-        }
-        // An announced size must also be the final one.
-        while (pools.dataSnapshots().count() > 0) {
-            delete("a snapshot", this::deleteSnapshot);
-        }
-        delete("most files", () -> deleteFiles(0.9));
     }
 
     private String machine(int nr) {
@@ -142,7 +158,10 @@ final class SpaceHistory {
     }
 
     private void chooseReserve() {
-        int disks = any(List.of(0, 1, 1, 1, 2));
+        reserve(any(List.of(0, 1, 1, 1, 2)));
+    }
+
+    private void reserve(int disks) {
         order(ManageCopies.newBuilder().setPolicy(volume.map.policy().toBuilder().setReservedDisks(disks).setReserveDeclined(disks == 0)));
     }
 
@@ -161,8 +180,10 @@ final class SpaceHistory {
 
     /// Most files are too short for their gaps to give up a place, and the rest are too short to make long gaps.
     private void deleteFiles(double part) {
-        int longEvery = any(List.of(1, 6, 30, 1000));
-        int longBlocks = any(List.of(100, 300, 900));
+        deleteFiles(part, any(List.of(1, 6, 30, 1000)), any(List.of(100, 300, 900)));
+    }
+
+    private void deleteFiles(double part, int longEvery, int longBlocks) {
         for (var live : volume.liveIn(new Extent(0, pools.end(Role.DATA))).toList()) {
             for (long at = live.start(); at < live.end(); ) {
                 long count = Math.min(live.end() - at, random.nextInt(longEvery) == 0 ? longBlocks : 20);

@@ -19,7 +19,7 @@ class SpaceHistoryTest {
     private static final int EVENTS = 10;
     /// A missing rule shows early, so its search plays short histories.
     private static final int MUTANT_EVENTS = 1;
-    private static final int MUTANT_SEEDS_MAX = 100;
+    private static final int MUTANT_SEEDS_MAX = 30;
 
     @Tag("simulation")
     @Test
@@ -46,9 +46,10 @@ class SpaceHistoryTest {
 
     /// @param hint the seed that is tried first. One that no longer shows the harm only costs time, and the log names another
     @ParameterizedTest
-    @CsvSource({"RESERVE_LEAVES_DF_AT_ONCE, 4", "DRAINING_NEEDS_A_CHOICE, 1", "REBUILD_KEEPS_ITS_GAPS, 1", "SIZE_COUNTS_THE_RESERVE, 4"})
+    @CsvSource({"RESERVE_LEAVES_DF_AT_ONCE, 4", "DRAINING_NEEDS_A_CHOICE, 1", "REBUILD_KEEPS_ITS_GAPS, 8", "SIZE_COUNTS_THE_RESERVE, 4"})
     void a_rule_that_is_taken_out_is_missed(Omission omission, int hint) {
-        var harmed = IntStream.range(hint, hint + MUTANT_SEEDS_MAX).filter(seed -> isHarmed(seed, omission)).findFirst();
+        var harmed = IntStream.iterate(hint, seed -> seed + SpaceHistory.NEEDS_GAPS_EVERY).limit(MUTANT_SEEDS_MAX)
+                .filter(seed -> isHarmed(seed, omission)).findFirst();
         assertThat(harmed).as("a history that notices it").isPresent();
         new SpaceHistory(harmed.orElseThrow(), Omission.NONE).play(MUTANT_EVENTS);
     }
