@@ -6,7 +6,9 @@ import dev.cairn.block.Extent;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -42,6 +44,7 @@ public final class SpacePools {
     private ExtentSet metadataFreed = new ExtentSet();
     private final ExtentSet dataFree;
     private final TreeMap<HolderId, Share> shares = new TreeMap<>();
+    private final Set<HolderId> readers = new HashSet<>();
     private long metadataUsed;
     private long dataUsed;
     private long deletionExtentsMax = Long.MAX_VALUE;
@@ -72,6 +75,11 @@ public final class SpacePools {
         this.dataFree = dataFree;
         metadataUsed = metadataBlocks - metadataFirst - metadataAvail.blocks() - metadataFreed.blocks();
         dataUsed = dataBlocks - dataFirst - dataFree.blocks();
+    }
+
+    /// The holder never asks for a refill, so the refills of others leave nothing for it.
+    public void keepNothingFor(HolderId reader) {
+        readers.add(reader);
     }
 
     /// The sets become the share.
@@ -240,7 +248,7 @@ public final class SpacePools {
     private long shortOf(HolderId holder, Function<Share, ExtentSet> kind, long lowMark) {
         long lacking = 0;
         for (var entry : shares.entrySet())
-            if (entry.getKey().kind() == HolderId.Kind.MOUNT && !entry.getKey().equals(holder))
+            if (entry.getKey().kind() == HolderId.Kind.MOUNT && !entry.getKey().equals(holder) && !readers.contains(entry.getKey()))
                 lacking += Math.max(0, lowMark - kind.apply(entry.getValue()).blocks());
         return lacking;
     }
@@ -385,6 +393,7 @@ public final class SpacePools {
         share.metadata.forEach(metadataAvail::add);
         share.data.forEach(dataFree::add);
         shares.remove(holder);
+        readers.remove(holder);
     }
 
     // ---- questions

@@ -170,6 +170,13 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
                 exclusive, compliance, format, List.of(), owned);
     }
 
+    /// What the holder of a client key is told. The two blank fields make the key with which nodes compare their histories.
+    public DeviceLabel forReaders() {
+        var blank = new Part(new UUID(0, 0), metadata.blocks, metadata.blockBytes, metadata.firstUsableBlock, metadata.copies);
+        return new DeviceLabel(role, fsid, sequence, blank, data, Instant.EPOCH, slots, journalBorn, dataAllocZoneBlocks,
+                "00".repeat(SECRET_BYTES), exclusive, compliance, format, List.of(), owned);
+    }
+
     public static String newSecret() {
         var bytes = new byte[SECRET_BYTES];
         new SecureRandom().nextBytes(bytes);

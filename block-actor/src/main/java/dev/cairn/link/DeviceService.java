@@ -11,6 +11,7 @@ import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Disk;
 import dev.cairn.block.DiskStamp;
 import dev.cairn.block.Extent;
+import dev.cairn.block.FarLabel;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.IoPriority;
 import dev.cairn.block.MetadataBlock;
@@ -23,6 +24,7 @@ import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.DeviceSession;
 import dev.cairn.proto.FindMount;
 import dev.cairn.proto.OpenDevice;
+import dev.cairn.proto.ReadBytes;
 import dev.cairn.proto.VerifyWrites;
 import io.netty.buffer.ByteBuf;
 import java.lang.foreign.MemorySegment;
@@ -42,6 +44,8 @@ import java.util.function.Supplier;
 public final class DeviceService implements LinkService {
     /// Of the service on a link.
     public static final int NUMBER = 1;
+    /// Each open is remembered until its link ends, so a reader needs a new link after so many.
+    private static final int READER_OPENS_MAX = 1024;
 
     /// Says whether the server knows the mount. A device's actor forgets its fences when its node starts anew; this is what keeps a mount
     /// out that was fenced before. The answer waits until an unsettled session at another node is fenced.
@@ -51,7 +55,7 @@ public final class DeviceService implements LinkService {
     }
 
     /// Each device has a budget of its own, so one that stalls takes no memory from the others.
-    private record Served(DeviceGate gate, LinkBudget budget) {}
+    private record Served(DeviceGate gate, LinkBudget budget, ReaderShare readers) {}
 
     /// One open device over one link. It is over when the link is, or when the opener comes over another one.
     ///
@@ -69,6 +73,8 @@ public final class DeviceService implements LinkService {
     private final boolean servesStamps;
     /// By opener.
     private final Map<Long, Session> sessions = new ConcurrentHashMap<>();
+    private final LinkBudget readersMemory = LinkBudget.ofDirectMemory();
+    private final Map<Link, AtomicInteger> readersOpens = new ConcurrentHashMap<>();
 
     /// @param shared     names this node, if all slots have these devices. They bypass their page caches, so no write is lost with a node
     /// @param labelBytes at the start of each device are not served: they have the secret, which may be newer than the link's
@@ -110,6 +116,42 @@ public final class DeviceService implements LinkService {
     @Override
     public void serve(LinkRequest request) throws InvalidProtocolBufferException {
         var asked = request.message(DeviceRequest.parser());
+        long keyId = request.link().clientKeyId();
+        if (keyId == 0) {
+            serve(request, asked);
+            return;
+        }
+        var refusal = ReaderFilter.refusal(asked, keyId);
+        if (refusal.isPresent()) {
+            request.reply(failed(DeviceFailure.Kind.DEVICE, refusal.get()).build());
+        } else if (asked.hasOpen() && countOpen(request.link()) > READER_OPENS_MAX) {
+            request.link().end("it has opened devices too often");
+        } else {
+            serve(request, confined(asked, keyId));
+        }
+    }
+
+    private int countOpen(Link link) {
+        int opens = readersOpens.computeIfAbsent(link, _ -> new AtomicInteger()).incrementAndGet();
+        if (opens == 1) {
+            link.ended().thenRun(() -> readersOpens.remove(link));
+        }
+        return opens;
+    }
+
+    /// A reader names only sessions and mounts of its own key, and none of its large reads overtakes small ones.
+    private static DeviceRequest confined(DeviceRequest asked, long keyId) {
+        var confined = asked.toBuilder().setOpener(ReaderFilter.rid(keyId, asked.getOpener()));
+        if (asked.getOpen().getRid() != 0) {
+            confined.getOpenBuilder().setRid(ReaderFilter.rid(keyId, asked.getOpen().getRid()));
+        }
+        if (asked.getPriority() == DeviceRequest.Priority.INTERACTIVE) {
+            confined.setPriority(DeviceRequest.Priority.BY_SIZE);
+        }
+        return confined.build();
+    }
+
+    private void serve(LinkRequest request, DeviceRequest asked) {
         var session = sessions.get(asked.getOpener());
         if (asked.hasOpen()) {
             open(request, asked);
@@ -118,6 +160,9 @@ public final class DeviceService implements LinkService {
         } else {
             try {
                 check(asked, request.frame().bulkBytes(), session.device);
+                if (session.link.clientKeyId() != 0) {
+                    checkForReader(asked.getRead(), request.frame().bulkBytes(), session);
+                }
                 ask(session, asked, request);
             } catch (DeviceException | IllegalArgumentException | ArithmeticException e) {
                 request.reply(failed(session, e));
@@ -139,7 +184,7 @@ public final class DeviceService implements LinkService {
             request.fail("this node has no device " + (open.getUuid().isEmpty() ? open.getDeviceValue() : "with that uuid"));
             return;
         }
-        var served = devices.computeIfAbsent(gate, _ -> new Served(gate, budgets.get()));
+        var served = devices.computeIfAbsent(gate, _ -> new Served(gate, budgets.get(), new ReaderShare(readersMemory)));
         var user = new DeviceUser(open.getRid(), open.getEpoch());
         // The same for each open over one link: the mount may miss the answer to a second one.
         long id = shared.isPresent() ? request.link().id() ^ asked.getOpener() : 0;
@@ -185,6 +230,15 @@ public final class DeviceService implements LinkService {
         }
     }
 
+    /// A read beyond the end would count as a failure of the device. An owned disk ends with its [FarLabel].
+    private static void checkForReader(ReadBytes read, long bulkBytes, Session session) throws DeviceException {
+        long deviceBytes = session.device.blocks() * session.device.blockBytes();
+        long endByte = session.open.getUuid().isEmpty() ? deviceBytes : FarLabel.firstByteOf(deviceBytes);
+        if (bulkBytes > 0 || read.getBytes() == 0 || read.getByteOffset() > endByte - read.getBytes()) {
+            throw new DeviceException(session.device.name() + ": these bytes are not served to a read-only key");
+        }
+    }
+
     private static boolean isTooLarge(int bytes) {
         return bytes < 0 || bytes > Frame.BULK_MAX;
     }
@@ -194,7 +248,9 @@ public final class DeviceService implements LinkService {
         int readBytes = asked.getRead().getBytes();
         long bytes = request.frame().bulkBytes() + (long) (asked.hasVerify() ? Frame.BULK_MAX : readBytes);
         var budget = session.served.budget;
-        if (!budget.take(bytes, session.calls.get() == 0)) {
+        long keyId = session.link.clientKeyId();
+        Runnable giveBack = keyId == 0 ? () -> budget.give(bytes) : () -> session.served.readers.give(keyId, bytes);
+        if (!(keyId == 0 ? budget.take(bytes, session.calls.get() == 0) : session.served.readers.take(keyId, bytes))) {
             // A mount of an older version opens the device again, which waits for its other calls.
             var busy = failed(DeviceFailure.Kind.NOT_OPEN, "the node is busy");
             busy.getFailureBuilder().setBusy(true);
@@ -206,7 +262,7 @@ public final class DeviceService implements LinkService {
             success = request.frame(reply(session).setIntact(asked.hasVerify()).setFlushed(asked.getWrite().getDurable()).build(),
                     readBytes);
         } catch (RuntimeException | OutOfMemoryError e) {
-            budget.give(bytes);
+            giveBack.run();
             throw e;
         }
         var priority = switch (asked.getPriority()) {
@@ -242,7 +298,7 @@ public final class DeviceService implements LinkService {
                 success.release();
             }
             session.link.send(() -> failure == null ? success.writerIndex(success.writerIndex() + readBytes)
-                    : request.frame(failed(session, failure), 0), () -> budget.give(bytes));
+                    : request.frame(failed(session, failure), 0), giveBack);
         });
     }
 

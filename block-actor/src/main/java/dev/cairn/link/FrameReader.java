@@ -16,8 +16,8 @@ final class FrameReader extends ChannelInboundHandlerAdapter {
         this.bodyMax = bodyMax;
     }
 
-    void admit() {
-        bodyMax = Frame.BODY_MAX;
+    void admit(int bytesMax) {
+        bodyMax = bytesMax;
     }
 
     @Override

@@ -49,8 +49,8 @@ final class Greeting {
     }
 
     /// The client's first word.
-    Handshake hello() {
-        return say().setHello(LinkHello.newBuilder().setFsid(fsid).setNonce(ByteString.copyFrom(nonce))).build();
+    Handshake hello(long clientKeyId) {
+        return say().setHello(LinkHello.newBuilder().setFsid(fsid).setClientKey(clientKeyId).setNonce(ByteString.copyFrom(nonce))).build();
     }
 
     Step on(Handshake heard) {
@@ -113,7 +113,7 @@ final class Greeting {
         return false;
     }
 
-    private Step refuse(String why) {
+    Step refuse(String why) {
         return new Step(Optional.of(say().setRefused(why).build()), false, Optional.of(why));
     }
 

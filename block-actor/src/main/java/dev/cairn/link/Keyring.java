@@ -13,9 +13,43 @@ public final class Keyring {
     private Secret current;
     /// Null when no change is expected.
     private Secret next;
+    private long clientKeyId;
+    /// Null until [#close].
+    private String whyClosed;
 
     public Keyring(Secret secret) {
+        this(secret, 0);
+    }
+
+    /// @param clientKeyId not 0: the secret is the client key with this id
+    public Keyring(Secret secret, long clientKeyId) {
         current = secret;
+        this.clientKeyId = clientKeyId;
+    }
+
+    /// 0 for the volume's secret.
+    public synchronized long clientKeyId() {
+        return clientKeyId;
+    }
+
+    /// A reader goes on with another key.
+    public void changeClientKey(Secret key, long id) {
+        synchronized (this) {
+            clientKeyId = id;
+        }
+        change(key);
+    }
+
+    public synchronized List<Link> links() {
+        return List.copyOf(links);
+    }
+
+    /// Ends all links, also those whose greeting is under way.
+    public void close(String why) {
+        synchronized (this) {
+            whyClosed = why;
+        }
+        links().forEach(link -> link.end(why));
     }
 
     public synchronized Secret current() {
@@ -54,16 +88,18 @@ public final class Keyring {
     /// Takes a new link, whose other side has proved this secret. The secret may have changed during the handshake.
     void admit(Link link, Secret proved) {
         List<Link> outdated;
+        String why;
         synchronized (this) {
+            why = clientKeyId != 0 && links.size() >= ReaderLimits.LINKS_MAX ? "its client key has too many links" : whyClosed;
             outdated = proved.equals(next) ? replace(proved) : List.of();
-            if (proved.equals(current)) {
+            if (proved.equals(current) && why == null) {
                 links.add(link);
             } else {
                 outdated = List.of(link);
             }
         }
         link.ended().thenRun(() -> forget(link));
-        outdated.forEach(old -> old.end(CHANGED));
+        outdated.forEach(old -> old.end(why == null ? CHANGED : why));
     }
 
     private synchronized void forget(Link link) {

@@ -56,11 +56,13 @@ public final class Link {
     private final Map<Long, CompletableFuture<Frame>> asked = new ConcurrentHashMap<>();
     private final CompletableFuture<String> ended = new CompletableFuture<>();
     private final Secret.Side side;
+    private final long clientKeyId;
     private volatile End how = End.GIVEN_UP;
     private volatile boolean closing, quiet;
     private volatile long heardAt = System.nanoTime();
 
-    Link(Channel channel, LinkSettings settings, Secret.Side side) {
+    Link(Channel channel, LinkSettings settings, Secret.Side side, long clientKeyId) {
+        this.clientKeyId = clientKeyId;
         this.side = side;
         this.channel = channel;
         this.settings = settings;
@@ -71,6 +73,11 @@ public final class Link {
     /// Random; the other side has another one.
     long id() {
         return id;
+    }
+
+    /// Of the client key that the link has proved; 0 for any other secret.
+    public long clientKeyId() {
+        return clientKeyId;
     }
 
     /// Address and port of the other side.
@@ -117,7 +124,8 @@ public final class Link {
     }
 
     /// As [#tell], but drops a large message when the budget has no room for it.
-    public void offer(int service, MessageLite message, LinkBudget budget) {
+    public void offer(int service, MessageLite message, LinkBudget shared) {
+        var budget = settings.limits().map(ReaderLimits::unsentLarge).orElse(shared);
         int bytes = message.getSerializedSize();
         if (bytes <= SMALL_BYTES) tell(service, message);
         else if (budget.take(bytes, true)) send(() -> frame(Frame.Kind.REQUEST, service, 0, message, 0), () -> budget.give(bytes));
@@ -183,9 +191,23 @@ public final class Link {
     }
 
     void send(ByteBuf frame) {
+        if (settings.limits().isPresent()) {
+            sendWithin(settings.limits().get().unsentSmall(), frame);
+            return;
+        }
         // What waits to be sent is bounded by those who wait for replies, but for what is only told.
         if (!channel.isWritable() && channel.isActive()) end("the peer has stopped reading");
         channel.writeAndFlush(frame, channel.voidPromise());
+    }
+
+    private void sendWithin(LinkBudget budget, ByteBuf frame) {
+        long bytes = frame.readableBytes() + (long) ReaderLimits.FRAME_OVERHEAD_BYTES;
+        if (budget.take(bytes, true)) {
+            send(() -> frame, () -> budget.give(bytes));
+        } else {
+            frame.release();
+            end("the peer has stopped reading");
+        }
     }
 
     void fail(long request, String why) {
@@ -216,6 +238,9 @@ public final class Link {
     private void received(Frame frame) {
         if (side == Secret.Side.SERVER && !quiet && !certain()) end("nothing has come for too long");
         heardAt = System.nanoTime();
+        if (settings.limits().isPresent()
+                && !settings.limits().get().frames().take(1 + frame.body().readableBytes() / ReaderLimits.FRAME_OVERHEAD_BYTES, heardAt))
+            end("its client key sends too much");
         if (ended.isDone()) return;
         switch (frame.kind()) {
             case REQUEST -> {
@@ -227,7 +252,9 @@ public final class Link {
                 try {
                     service.serve(new LinkRequest(this, frame));
                 } catch (InvalidProtocolBufferException | RuntimeException e) {
-                    LOG.warn("{}: a request to service {} could not be served", peer, frame.service(), e);
+                    // A reader could fill the log otherwise.
+                    if (settings.limits().isPresent()) end("a request could not be served: " + e);
+                    else LOG.warn("{}: a request to service {} could not be served", peer, frame.service(), e);
                     fail(frame.request(), "the request could not be served: " + e);
                 }
             }

@@ -41,6 +41,16 @@ public final class Secret {
         return new Secret(Arrays.copyOf(hmac("cairn invitation", ByteBuffer.allocate(8).putLong(0, id).array()), BYTES_MIN));
     }
 
+    /// A client key. Nobody can tell this secret from it, and it ends with this secret.
+    public Secret forClient(long id) {
+        return new Secret(hmac("cairn reader", ByteBuffer.allocate(8).putLong(0, id).array()));
+    }
+
+    /// Tells this secret from another one, and reveals nothing about it. It is never 0.
+    public long id() {
+        return ByteBuffer.wrap(hmac("cairn fingerprint")).getLong() | 1;
+    }
+
     /// The serial number for a certificate of this key: see [SlotTls].
     BigInteger endorse(PublicKey publicKey) {
         return new BigInteger(1, hmac("cairn slot key", publicKey.getEncoded()), 0, SERIAL_BYTES);

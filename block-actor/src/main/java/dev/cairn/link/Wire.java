@@ -2,6 +2,7 @@ package dev.cairn.link;
 
 import dev.cairn.link.Secret.Side;
 import dev.cairn.proto.Handshake;
+import dev.cairn.proto.LinkHello;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFutureListener;
@@ -94,6 +95,8 @@ final class Wire {
         private final FrameReader frames;
         private final CompletableFuture<Link> met;
         private Greeting greeting;
+        private long clientKeyId;
+        private boolean waits;
 
         Greeter(Side side, LinkSettings settings, Certificate own, SslHandler tls, FrameReader frames, CompletableFuture<Link> met) {
             super(false);
@@ -109,7 +112,7 @@ final class Wire {
         public void userEventTriggered(ChannelHandlerContext context, Object event) throws Exception {
             if (event instanceof SslHandshakeCompletionEvent done && done.isSuccess()) {
                 begin(settings);
-                if (side == Side.CLIENT) say(context, greeting.hello());
+                if (side == Side.CLIENT) say(context, greeting.hello(clientKeyId));
             } else if (event instanceof IdleStateEvent idle && idle.state() == IdleState.READER_IDLE) {
                 fail(context, new LinkException("it does not answer"));
             }
@@ -119,6 +122,7 @@ final class Wire {
             var nonce = new byte[32];
             new SecureRandom().nextBytes(nonce);
             settings = chosen;
+            clientKeyId = chosen.keyring().clientKeyId();
             greeting = new Greeting(side, Greeting.PROTOCOL, chosen.fsid(), chosen.keyring().all(), certificate(), nonce);
         }
 
@@ -128,24 +132,51 @@ final class Wire {
 
         @Override
         protected void channelRead0(ChannelHandlerContext context, Frame frame) throws IOException, CertificateEncodingException {
-            Greeting.Step step;
+            Handshake heard;
             try {
-                if (frame.kind() != Frame.Kind.HANDSHAKE) throw new LinkException("the peer sent data before it proved the secret");
-                var heard = frame.message(Handshake.parser());
-                var invited = side == Side.SERVER && heard.hasHello() ? settings.invited().apply(heard.getHello().getFsid()).orElse(null) : null;
-                if (invited != null) begin(invited);
-                step = greeting.on(heard);
+                if (frame.kind() != Frame.Kind.HANDSHAKE || waits) throw new LinkException("the peer sent data before it proved the secret");
+                heard = frame.message(Handshake.parser());
             } finally {
                 frame.body().release();
+            }
+            if (side == Side.CLIENT || heard.getHello().getClientKey() == 0) {
+                hear(context, heard);
+                return;
+            }
+            waits = true;
+            settings.readers().whenKnown(heard.getHello().getClientKey()).whenCompleteAsync((_, _) -> {
+                waits = false;
+                try {
+                    hear(context, heard);
+                } catch (IOException | CertificateEncodingException | RuntimeException e) {
+                    exceptionCaught(context, e);
+                }
+            }, context.executor());
+        }
+
+        private void hear(ChannelHandlerContext context, Handshake heard) throws IOException, CertificateEncodingException {
+            Greeting.Step step;
+            try {
+                if (side == Side.SERVER && heard.hasHello()) choose(heard.getHello());
+                step = greeting.on(heard);
+            } catch (LinkRefusedException e) {
+                step = greeting.refuse(e.getMessage());
             }
             step.send().ifPresent(answer -> say(context, answer));
             if (step.refused().isPresent()) fail(context, new LinkRefusedException(step.refused().get()));
             if (!step.met()) return;
-            frames.admit();
-            var link = new Link(context.channel(), settings, side);
+            frames.admit(settings.limits().isPresent() ? ReaderLimits.FRAME_BYTES_MAX : Frame.BODY_MAX);
+            var link = new Link(context.channel(), settings, side, clientKeyId);
             context.pipeline().replace(this, "link", link.new Handler());
             settings.keyring().admit(link, greeting.proved());
             met.complete(link);
+        }
+
+        /// The settings carry both the secret that has to be proved and the services that it opens, so the two cannot be mixed.
+        private void choose(LinkHello hello) throws IOException, CertificateEncodingException {
+            var other = hello.getClientKey() != 0 && hello.getFsid() == settings.fsid() ? settings.readers().settings(hello.getClientKey())
+                    : settings.invited().apply(hello.getFsid()).orElse(null);
+            if (other != null) begin(other);
         }
 
         private static void say(ChannelHandlerContext context, Handshake what) {

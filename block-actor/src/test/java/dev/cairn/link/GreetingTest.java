@@ -29,7 +29,7 @@ class GreetingTest {
     /// What became of it, on both sides: client first.
     private static List<String> play(Greeting client, Greeting server) {
         var ends = new ArrayList<String>(List.of("", ""));
-        var said = client.hello();
+        var said = client.hello(0);
         for (int turn = 1; said != null; turn = 1 - turn) {
             var step = (turn == 0 ? client : server).on(said);
             if (step.met()) ends.set(turn, "met");
@@ -79,7 +79,7 @@ class GreetingTest {
     void a_server_without_the_secret_is_found_out() {
         var client = client(1, 7, SECRET, CERTIFICATE);
         var impostor = server(1, 7, OTHER);
-        var proof = client.on(impostor.on(client.hello()).send().orElseThrow()).send().orElseThrow();
+        var proof = client.on(impostor.on(client.hello(0)).send().orElseThrow()).send().orElseThrow();
         // The client's own proof sent back is no proof of the server's.
         var echo = Handshake.newBuilder().setProtocol(1).setWelcome(proof.getProof()).build();
         assertThat(client.on(echo).refused()).contains("the server does not know the secret of volume 0000000000000007");
@@ -88,7 +88,7 @@ class GreetingTest {
     @Test
     void a_proof_without_a_hello_is_out_of_turn() {
         var client = client(1, 7, SECRET, CERTIFICATE);
-        var proof = client.on(server(1, 7, SECRET).on(client.hello()).send().orElseThrow()).send().orElseThrow();
+        var proof = client.on(server(1, 7, SECRET).on(client.hello(0)).send().orElseThrow()).send().orElseThrow();
         assertThat(server(1, 7, SECRET).on(proof).refused()).contains("the client said PROOF out of turn");
     }
 }

@@ -144,7 +144,7 @@ final class SimulatedVolume implements AutoCloseable {
                 rid -> CompletableFuture.allOf(gates.values().stream().map(gate -> gate.fence(rid, Long.MAX_VALUE).toCompletableFuture())
                         .toArray(CompletableFuture<?>[]::new)),
                 () -> CompletableFuture.completedFuture(null), cacheBytes,
-                dirtyBytes, Duration.ofHours(1), 2, SummaryRule.INSTANCE, new SimpleMeterRegistry(), listener));
+                dirtyBytes, Duration.ofHours(1), 2, SummaryRule.INSTANCE, new SimpleMeterRegistry(), listener, false));
     }
 
     /// Another mount of a fresh volume.

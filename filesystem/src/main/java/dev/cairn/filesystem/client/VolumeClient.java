@@ -58,6 +58,11 @@ public final class VolumeClient implements Submitter {
     }
 
     @Override
+    public boolean isReader() {
+        return mount.isReader();
+    }
+
+    @Override
     public MountChunks chunks() {
         return mount.chunks();
     }

@@ -159,6 +159,7 @@ public final class Reclaimer {
     }
 
     private void truncateNow(long ino) {
+        if (client.isReader()) return;
         inSteps(OperationKind.TRUNCATE, ino, Attributes::truncateStep);
         // After the stop the kernel's descriptor may be closed.
         if (!stopped) onTruncated.accept(ino);

@@ -133,7 +133,7 @@ public final class Calls implements RequestHandler {
         handles = new FileHandles(known, new InodeUsers(settings.cache().shared() && !kernelCache.prunes(), System::nanoTime));
         waitingReaders = new Semaphore(settings.transport() == Transport.IO_URING ? 0 : DeviceReaders.COUNT - 1);
         accessTimes = new AccessTimes(settings.mount(), settings.options(), mounted);
-        readOnlyMounts = new ReadOnlyMounts(settings);
+        readOnlyMounts = new ReadOnlyMounts(settings, submitter.isReader());
         durability = new Durability(settings.options());
         this.kernelCache = kernelCache;
         this.cpuLatency = cpuLatency;

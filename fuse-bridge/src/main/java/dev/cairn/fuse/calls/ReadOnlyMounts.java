@@ -28,9 +28,12 @@ public final class ReadOnlyMounts {
 
     private final String device;
     private final boolean mountedReadOnly;
+    private final boolean isReader;
     private final Map<Integer, Table> recentTables = new ConcurrentHashMap<>();
 
-    ReadOnlyMounts(Calls.Settings settings) {
+    /// @param isReader the node has a client key, so even a mount that was remounted writable is read-only
+    ReadOnlyMounts(Calls.Settings settings, boolean isReader) {
+        this.isReader = isReader;
         device = (settings.device() >>> Integer.SIZE) + ":" + (int) settings.device();
         mountedReadOnly = settings.options().contains("ro");
     }
@@ -63,8 +66,8 @@ public final class ReadOnlyMounts {
     }
 
     private boolean decide(List<MountTable.Entry> mounts, int pid, long node, int descriptorsMax) {
-        if (mounts.isEmpty()) {
-            return mountedReadOnly;
+        if (isReader || mounts.isEmpty()) {
+            return isReader || mountedReadOnly;
         }
         boolean all = mounts.stream().allMatch(ReadOnlyMounts::isReadOnly);
         if (all || pid == 0 || mounts.stream().noneMatch(ReadOnlyMounts::isReadOnly)) {

@@ -5,6 +5,7 @@ import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.StandIns;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
+import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.util.LinkedHashMap;
@@ -57,9 +58,11 @@ final class RecallFiles {
     ///
     /// @param staysOffline take a stand-in also for an unchanged file, if a tier has its contents
     synchronized Source open(ReadTx view, Inode file, long version, long first, long end, boolean staysOffline) {
-        if (!(staysOffline && StandIns.hasCopy(view, file, version))
+        if (!(staysOffline && !client.isReader() && StandIns.hasCopy(view, file, version))
                 && client.run("snapshot", Hold.READ, null, tx -> StandIns.isUnchanged(tx, file, first, end)))
             return new Source(file.ino, file.dataVersion);
+        // A stand-in is a new file.
+        if (client.isReader()) throw Errno.ENODATA.failure();
         var contents = StandIns.contents(view, file, version);
         for (var standIn : List.copyOf(standIns.values()))
             if (standIn.original == file.ino && standIn.source.dataVersion == contents.version()) {

@@ -58,7 +58,7 @@ import org.slf4j.LoggerFactory;
 ///     /copies?do=cancel&device=NR,..., /copies?do=try-set&..., /copies?do=try-replace&device=NR,...&node=NODE&bytes=BYTES[&force=true],
 ///     /copies?do=try-size[&node=NODE&bytes=BYTES,...][&cancel=NR,...],
 ///     /copies?do=try-add&path=PATH, /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE], /clear-smart, /notify-test,
-///     /acknowledge
+///     /acknowledge, /clients?do=list, /clients?do=add|revoke&name=NAME
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
 ///
@@ -66,7 +66,7 @@ import org.slf4j.LoggerFactory;
 public final class AdminHttp implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(AdminHttp.class);
     private static final String TEXT = "text/plain; version=0.0.4; charset=utf-8";
-    private static final Set<String> ORDERS_FOR_THE_SERVER = Set.of("/check", "/resize", "/fence", "/disks", "/copies", "/upgrade");
+    private static final Set<String> ORDERS_FOR_THE_SERVER = Set.of("/check", "/resize", "/fence", "/disks", "/copies", "/upgrade", "/clients");
     private static final Set<String> ORDERS_THAT_MAY_END_THE_NODE = Set.of("/stop", "/unmount", "/restart");
     private static final Duration LAST_ANSWER_WITHIN = Duration.ofSeconds(5);
     private static final Duration FAILOVER_WITHIN = Duration.ofSeconds(25);
@@ -188,6 +188,8 @@ public final class AdminHttp implements AutoCloseable {
 
     /// An order waits for the next server, as a program's call does.
     private Answer run(String path, Order order, Map<String, String> query) throws IOException {
+        if (!ReadOnlyOrders.needsNoSecret(path, query) && node.volume().devices().isReader())
+            throw new QuorumException("this node has only a read-only key; run the command on a machine of the cluster");
         if (!ReadOnlyOrders.includes(path, query)) requireWritable(query);
         if (ORDERS_FOR_THE_SERVER.contains(path)) node.volume().question().awaitServer(FAILOVER_WITHIN);
         return json(200, order.run(query));
@@ -247,6 +249,12 @@ public final class AdminHttp implements AutoCloseable {
                 return done(Optional.empty());
             };
             case "/copies" -> this::copies;
+            case "/clients" -> query -> switch (query.getOrDefault("do", "")) {
+                case "list" -> new ClientOrders(node.volume()).list();
+                case "add" -> new ClientOrders(node.volume()).add(query.getOrDefault("name", ""));
+                case "revoke" -> new ClientOrders(node.volume()).revoke(query.getOrDefault("name", ""));
+                default -> throw new IllegalArgumentException("want do=list, add or revoke");
+            };
             case "/upgrade" -> _ -> orders().upgrade();
             case "/slots" -> query -> orders().change(SlotChange.parse(query.getOrDefault("do", ""), query.getOrDefault("slot", "")));
             case "/scrub" -> query -> switch (query.getOrDefault("do", "")) {

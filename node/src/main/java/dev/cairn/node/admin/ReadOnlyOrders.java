@@ -12,12 +12,21 @@ public final class ReadOnlyOrders {
         return mount + " is mounted read-only; remount it writable, or use a writable mount";
     }
 
+    /// The orders that a node with a client key takes. The other nodes would refuse it the rest.
+    static boolean needsNoSecret(String path, Map<String, String> query) {
+        return switch (path) {
+            case "/mount", "/unmount", "/stop", "/restart", "/sync", "/notify-test", "/clear-smart", "/acknowledge" -> true;
+            case "/copies" -> query.getOrDefault("do", "").equals("list");
+            default -> false;
+        };
+    }
+
     static boolean includes(String path, Map<String, String> query) {
         return switch (path) {
             // These concern only this node. Without a writable mount, its scrub only reports.
             case "/mount", "/unmount", "/stop", "/restart", "/sync", "/scrub", "/notify-test", "/clear-smart", "/acknowledge" -> true;
             // The cluster may need these to go on, and they change neither files nor their protection.
-            case "/fence", "/slots", "/secret", "/invite" -> true;
+            case "/fence", "/slots", "/secret", "/invite", "/clients" -> true;
             case "/check" -> !Boolean.parseBoolean(query.get("recount"));
             case "/disks" -> !query.containsKey("add");
             case "/copies" -> switch (query.getOrDefault("do", "")) {

@@ -66,6 +66,8 @@ final class CommandIndex {
             section("Clients, services and shared devices (SAN)",
                     entry("mount", "Mounts over the network, or from two devices", "-o secret=/root/archive.secret a,b,c:/ /archive"),
                     entry("umount", "Unmounts and commits", "/archive"),
+                    entry("client", "Adds, lists and revokes read-only keys", "add --read-only render7 /archive", "list /archive",
+                            "revoke render7 /archive"),
                     entry("node", "Runs a node in the foreground, from a configuration file", "/etc/cairn/archive.conf"),
                     entry("mkfs", "Makes a volume on a metadata and a data device", "-Q 0,a -Q 1,b -Q 2,c /dev/fast /dev/large"),
                     entry("quorum", "Adds, replaces, removes and moves quorum slots"),

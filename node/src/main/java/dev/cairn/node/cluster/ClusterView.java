@@ -1,6 +1,7 @@
 package dev.cairn.node.cluster;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.link.ReaderFilter;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterMount;
@@ -51,6 +52,7 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         summary(self).filter(NodeSummary::hasLastScrub).map(NodeSummary::getLastScrub).ifPresent(report::setLastScrub);
         current().filter(NodeSummary::hasScrub).map(NodeSummary::getScrub).forEach(report::addScrubs);
         addTiers(report);
+        report.addAllClients(seen().getClientsList());
         return report.addAllUnknown(unknown(report)).setHealth(health(report)).build();
     }
 
@@ -110,6 +112,10 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         var rows = new TreeMap<String, ClusterMount.Builder>();
         for (var mount : seen().getMountsList()) {
             var row = mount(mount);
+            // A reader's own node knows itself without the name of its key.
+            if (own.getMountsList().stream().anyMatch(local -> local.getRid().equals(row.getRid()))) {
+                row.setNode(self);
+            }
             if (serverAnswers()) {
                 rows.put(row.getRid(), row);
             } else if (summary(mount.getNode()).filter(node -> node.getStopped() || NodeSummaries.isCurrent(node)).isEmpty()) {
@@ -160,7 +166,7 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
     }
 
     private ClusterNode node(String name) {
-        var node = ClusterNode.newBuilder().setNode(name).setState("unknown");
+        var node = ClusterNode.newBuilder().setNode(name).setState(ReaderFilter.isReader(name) ? "reader" : "unknown");
         seen().getMountsList().stream().filter(mount -> mount.getNode().equals(name)).forEach(mount -> node.setVersion(mount.getVersion()));
         summary(name).ifPresent(summary -> node.setVersion(summary.getVersion()).setReportAgeMillis(summary.getAgeMillis())
                 .setState(summary.getStopped() ? "stopped" : NodeSummaries.isCurrent(summary) ? "up" : "stale"));
@@ -212,7 +218,8 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         }
         boolean well = report.getConditionsCount() == 0 && report.getServerAnswers()
                 && report.getNodesList().stream().noneMatch(node -> node.getState().equals("stale"))
-                && report.getMountsList().stream().allMatch(mount -> mount.getState().equals("serving"));
+                && report.getMountsList().stream()
+                        .allMatch(mount -> mount.getState().equals("serving") || ReaderFilter.isReader(mount.getNode()));
         return well ? "ok" : "warning";
     }
 }

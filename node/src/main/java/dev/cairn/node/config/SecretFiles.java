@@ -15,10 +15,13 @@ import java.util.Optional;
 /// | `secret` | the current secret |
 /// | `secret.next` | the secret of a change that has begun |
 /// | `secret.former` | the secrets that were replaced; the operator's own file may still have one of them |
+/// | `read-only` | nothing; it stands in place of the others on a node with a [ClientKey] |
 public record SecretFiles(Path dir) {
-    private static final String CURRENT = "secret", NEXT = "secret.next", FORMER = "secret.former";
+    private static final String CURRENT = "secret", NEXT = "secret.next", FORMER = "secret.former", CLIENT_KEY = "read-only";
 
     VolumeSecret current() throws IOException {
+        if (Files.exists(dir.resolve(CLIENT_KEY))) throw new IOException("the node in " + dir
+                + " has only a read-only key, and not the volume's secret; run the command on a machine of the cluster");
         return VolumeSecret.read(dir.resolve(CURRENT));
     }
 
@@ -41,6 +44,7 @@ public record SecretFiles(Path dir) {
 
     /// After a crash between any two steps, [#latest] and [#next] still have the new secret between them.
     public void storeCurrent(VolumeSecret secret) throws IOException {
+        Files.deleteIfExists(dir.resolve(CLIENT_KEY));
         var before = stored(CURRENT, secret.fsid());
         if (!before.equals(Optional.of(secret))) {
             if (before.isPresent()) {
@@ -51,6 +55,12 @@ public record SecretFiles(Path dir) {
             write(CURRENT, List.of(secret.toString()));
             Files.deleteIfExists(dir.resolve(NEXT));
         }
+    }
+
+    /// For a node with a client key. The secret of an earlier start in this directory must not stay behind.
+    public void forgetAll() throws IOException {
+        write(CLIENT_KEY, List.of());
+        for (var name : List.of(CURRENT, NEXT, FORMER)) Files.deleteIfExists(dir.resolve(name));
     }
 
     /// For a machine that joins. It may return to a secret that a recovery here has replaced.

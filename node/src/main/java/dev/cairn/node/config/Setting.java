@@ -21,7 +21,7 @@ public enum Setting {
     OWNED("volume.owned", "", ""),
     HOSTS("volume.hosts", "", ""),
     SECRET("volume.secret",
-            "secret=FILE", "a file with the output of 'cairn secret'; required with HOST:/"),
+            "secret=FILE", "a file with the volume's secret or a client key; required with HOST:/"),
     SLOT("slot", c -> c.slot().isPresent() ? c.slot().getAsInt() : null,
             "quorum_slot_nr=NR", "the quorum slot that this machine takes; default: none"),
     STATE("state", NodeConfig::state,

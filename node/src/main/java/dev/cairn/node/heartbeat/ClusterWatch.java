@@ -166,8 +166,10 @@ public final class ClusterWatch implements AutoCloseable {
         departure.serveOthers(copies.map(Copies::report).orElse(CopiesReport.getDefaultInstance()),
                 () -> guarded(() -> exchange(false)));
         exchange(false);
-        volume.devices().remoteDisks().map(RemoteDisks::unreached).filter(nodes -> !nodes.isEmpty()).ifPresent(nodes -> volume.question()
-                .report(DevicesHeard.newBuilder().setNodeId(summaries.nodeId()).addAllUnreached(nodes).build(), ANSWER_WITHIN));
+        // No machine is expelled on a reader's word.
+        volume.devices().remoteDisks().map(RemoteDisks::unreached).filter(nodes -> !nodes.isEmpty() && !volume.devices().isReader())
+                .ifPresent(nodes -> volume.question()
+                        .report(DevicesHeard.newBuilder().setNodeId(summaries.nodeId()).addAllUnreached(nodes).build(), ANSWER_WITHIN));
     }
 
     private CompletableFuture<Void> exchange(boolean wantsAll) {
@@ -225,11 +227,12 @@ public final class ClusterWatch implements AutoCloseable {
     }
 
     private void tendScrubs() {
-        volume.mounted().ifPresent(mount -> scrubs.look(copies().map(CopiesView::report), mount.scrubber));
+        volume.mounted().filter(_ -> !volume.devices().isReader())
+                .ifPresent(mount -> scrubs.look(copies().map(CopiesView::report), mount.scrubber));
     }
 
     public Optional<Condition> scrubOverdue() {
-        return copies.flatMap(last -> scrubs.overdue(last.report));
+        return copies.filter(_ -> !volume.devices().isReader()).flatMap(last -> scrubs.overdue(last.report));
     }
 
     /// The conditions of devices and copies end with the server's answers, which must not look like health.

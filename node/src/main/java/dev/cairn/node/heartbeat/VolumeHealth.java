@@ -1,6 +1,7 @@
 package dev.cairn.node.heartbeat;
 
 import dev.cairn.block.Formats;
+import dev.cairn.link.ReaderFilter;
 import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.Condition;
@@ -47,9 +48,13 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         long term = Math.max(volume.server().status().term(), volume.mounted().map(mount -> mount.status().term()).orElse(0L));
         if (term > 0) report.setTerm(term);
         volume.mounted().ifPresent(mount -> report.addMountsBuilder().setDir(mount.dir().toString())
-                .setRid("%016x".formatted(mount.status().rid())).setServing(mount.status().serving())
+                .setRid("%016x".formatted(ridAtServer(mount.status().rid()))).setServing(mount.status().serving())
                 .setTransport(mount.transport().label()));
         space().ifPresent(report::setSpace);
+    }
+
+    private long ridAtServer(long rid) {
+        return volume.devices().isReader() ? ReaderFilter.rid(volume.keyring().clientKeyId(), rid) : rid;
     }
 
     /// The mount's figures come first, because `df` shows them. The server counts the mount's blocks as held, the mount as free.

@@ -156,6 +156,11 @@ public abstract class NodeDevices implements AutoCloseable {
         return secrets.keyring;
     }
 
+    /// Whether this node has a client key instead of the secret.
+    public final boolean isReader() {
+        return secrets.keyring.clientKeyId() != 0;
+    }
+
     interface LabelAccess {
         void run() throws DeviceException;
     }

@@ -6,6 +6,7 @@ import dev.cairn.block.LabelProof;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.linux.TrustedPath;
+import dev.cairn.node.config.ClientKey;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.SecretFiles;
 import dev.cairn.node.config.StateDirectory;
@@ -17,6 +18,7 @@ import dev.cairn.node.stopped.StoppedPair;
 import dev.cairn.node.stopped.StoppedVolume;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.HexFormat;
 import java.util.List;
 import org.jspecify.annotations.NullMarked;
 
@@ -32,7 +34,7 @@ public final class VolumeFiles {
             label(volume, state);
         } else if (volume instanceof NodeConfig.Served served) {
             TrustedPath.require(served.secret());
-            VolumeSecret.read(served.secret());
+            fsid(served, state);
         }
         for (var device : volume.paths()) {
             if (DiskSearch.read(device).isEmpty()) {
@@ -53,7 +55,11 @@ public final class VolumeFiles {
     }
 
     public static String fsid(NodeConfig.Volume volume, StateDirectory state) throws IOException {
-        return volume instanceof NodeConfig.Served served ? VolumeSecret.read(served.secret()).fsidText() : label(volume, state).fsidText();
+        if (!(volume instanceof NodeConfig.Served served)) {
+            return label(volume, state).fsidText();
+        }
+        var key = ClientKey.read(served.secret());
+        return key.isPresent() ? HexFormat.of().toHexDigits(key.get().fsid()) : VolumeSecret.read(served.secret()).fsidText();
     }
 
     /// @param journals those of this machine's slots. A cluster has one, and the state directory around it names the disks

@@ -11,6 +11,7 @@ import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.HistoryClaim;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.KnownHistory;
+import dev.cairn.proto.ManageClients;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.PortsProbed.Port;
 import dev.cairn.proto.VolumeDevice;
@@ -38,7 +39,8 @@ import org.slf4j.LoggerFactory;
 /// Looks for other histories of the volume where this node misses a machine, and ends the node when its own history is superseded.
 ///
 /// Three things prove that: a disk of this node, the answer at the address of a missing machine, and a caller that has a disk which the
-/// server misses. Any other caller may be a drill on clones of the disks, and only raises the condition.
+/// server misses. Any other caller may be a drill on clones of the disks, and only raises the condition. So does every caller once
+/// the volume has had a client key.
 @NullMarked
 public final class HistoryWatch implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(HistoryWatch.class);
@@ -170,7 +172,14 @@ public final class HistoryWatch implements AutoCloseable {
     private Stream<HistoryClaim> proofs(List<ByteString> out) {
         return Stream.concat(disks.refused().stream().map(point -> HistoryClaim.newBuilder().addDisks(point).build()),
                 rivals.values().stream().filter(rival -> rival.asked
-                        || rival.claim.getDisksList().stream().map(JournalPoint::getDisk).anyMatch(out::contains)).map(Rival::claim));
+                        || (rival.claim.getDisksList().stream().map(JournalPoint::getDisk).anyMatch(out::contains) && trustsCallers()))
+                        .map(Rival::claim));
+    }
+
+    /// A reader may have learnt the key of the link: see docs/design/client-keys.md.
+    private boolean trustsCallers() {
+        return server.clientKeys(ManageClients.newBuilder().setKnownVersion(0).build(), LOOK_AGAIN)
+                .handle((keys, failure) -> failure == null && keys.getVersion() == 0).toCompletableFuture().join();
     }
 
     private boolean isSuperseding(HistoryClaim claim) {

@@ -2,6 +2,7 @@ package dev.cairn.node.restart;
 
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.linux.TrustedPath;
+import dev.cairn.node.config.ClientKey;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
@@ -63,6 +64,7 @@ public record SuccessorCheck(StateDirectory state) {
             throw new IOException(hanging.get());
         }
         VolumeFiles.require(config.volume(), state);
+        ClientKey.requireReadOnlyMounts(config);
         handover.configure(config);
         state.store(state.restartNotes().getFileName().toString(), String.join("\n", settings.notes()));
     }

@@ -10,6 +10,7 @@ import dev.cairn.block.VolumeLabels;
 import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
+import dev.cairn.link.ReaderFilter;
 import dev.cairn.node.config.Advice;
 import dev.cairn.proto.ChangeSecret;
 import dev.cairn.proto.NextSecret;
@@ -117,7 +118,8 @@ public record SecretChange(SecretKeeper keeper, VolumeLabels devices, QuorumNode
     private SecretPlan plan(DeviceLabel label, List<String> without, List<Neighbour> linked) throws IOException {
         var seen = new ServerQuestion(node.system(), label.fsid()).mounts(ANSWER_WITHIN).toCompletableFuture();
         Deadline.await(seen, ANSWER_WITHIN, () -> "the server does not list its mounts, and the secret is unchanged");
-        var mounts = seen.join().getMountsList();
+        // A reader gets no secret, and its key ends with the change.
+        var mounts = seen.join().getMountsList().stream().filter(mount -> !ReaderFilter.isReader(mount.getNode())).toList();
         var slots = new HashMap<String, Integer>();
         label.slots().all().forEach(other -> neighbours.ofSlot(other).ifPresent(who -> slots.put(who.getNodeId(), other.nr())));
         slots.put(nodeId, slot);

@@ -10,6 +10,7 @@ import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.Secret;
+import dev.cairn.node.config.ClientKey;
 import dev.cairn.node.config.SecretFiles;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.VolumeSecret;
@@ -71,7 +72,9 @@ public abstract sealed class SecretKeeper implements LinkService, AutoCloseable 
     /// @param given the operator's file
     public static SecretKeeper of(Path given, StateDirectory state) throws IOException {
         var files = new SecretFiles(state.dir());
-        return new FromSlots(given, files.latest(VolumeSecret.read(given)), files);
+        var key = ClientKey.read(given);
+        return key.isPresent() ? new OfReader(given, key.get(), files)
+                : new FromSlots(given, files.latest(VolumeSecret.read(given)), files);
     }
 
     /// What the operator has to do when the slots refuse the secret. A node that reads the shared labels needs no help.
@@ -103,7 +106,7 @@ public abstract sealed class SecretKeeper implements LinkService, AutoCloseable 
 
     final synchronized void store() throws IOException {
         var secret = keyring.current();
-        if (!secret.equals(stored)) {
+        if (!secret.equals(stored) && keyring.clientKeyId() == 0) {
             files.storeCurrent(VolumeSecret.of(fsid, secret));
             if (stored != null) {
                 LOG.info("the volume has a new secret");
@@ -141,6 +144,40 @@ public abstract sealed class SecretKeeper implements LinkService, AutoCloseable 
         @Override
         public void serve(LinkRequest request) {
             request.fail("this node takes no other secret");
+        }
+    }
+
+    /// A node with a client key never has the secret. When its key is refused, it goes on with a new one from the operator's file.
+    private static final class OfReader extends SecretKeeper {
+        private final Path given;
+
+        OfReader(Path given, ClientKey key, SecretFiles files) throws IOException {
+            super(key.fsid(), new Keyring(key.key(), key.id()), files);
+            this.given = given;
+            files.forgetAll();
+        }
+
+        @Override
+        public Optional<String> remedy() {
+            return Optional.of("write a new key to %s ('cairn client add --read-only NAME MOUNT' prints one on a working node)"
+                    .formatted(given));
+        }
+
+        @Override
+        boolean changesElsewhere() {
+            return true;
+        }
+
+        @Override
+        void look(boolean refused) throws IOException {
+            if (refused) {
+                ClientKey.read(given).filter(key -> key.fsid() == fsid).ifPresent(key -> keyring.changeClientKey(key.key(), key.id()));
+            }
+        }
+
+        @Override
+        public void serve(LinkRequest request) {
+            request.fail("this node has a client key, and takes no secret");
         }
     }
 

@@ -9,7 +9,9 @@ import dev.cairn.link.LinkRefusedException;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.link.Secret;
 import dev.cairn.proto.ChangeSecret;
+import dev.cairn.proto.ClientRow;
 import dev.cairn.proto.ConfirmSecret;
+import dev.cairn.proto.ManageClients;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.SecretChanged;
 import dev.cairn.proto.SecretConfirmed;
@@ -39,7 +41,10 @@ public record SecretOrder(SecretKeeper keeper, List<QuorumSlot> slots, ServerQue
         }
         keeper.follow(false);
         var before = keeper.keyring.current();
+        var clients = server.mounts(ANSWER_WITHIN).thenApply(MountsSeen::getClientsList).exceptionally(_ -> List.of()).toCompletableFuture()
+                .join().stream().map(ClientRow::getName).toList();
         var changed = await("no slot that has the server can be reached, and the secret is unchanged", () -> change(asked)).toBuilder();
+        changed.addAllEndedClients(clients);
         if (changed.getChanged()) {
             var secret = await("the secret is changed, but this node has not got it", () -> {
                 keeper.follow(false);
@@ -117,7 +122,12 @@ public record SecretOrder(SecretKeeper keeper, List<QuorumSlot> slots, ServerQue
     /// Empty while no server answers, or while it is still fencing. Otherwise it says which mounts cannot be fenced.
     private Optional<List<String>> settle(ChangeSecret asked) {
         try {
-            var left = server.giveUp(asked.getWithoutList(), ANSWER_WITHIN).getMountsList().stream()
+            var seen = server.giveUp(asked.getWithoutList(), ANSWER_WITHIN);
+            if (seen.getClientsCount() > 0) {
+                // The nodes refuse these keys already. This takes them off the list, and gives up their mounts.
+                server.manage(ManageClients.newBuilder().setSecretId(keeper.keyring.current().id()).build(), ANSWER_WITHIN);
+            }
+            var left = seen.getMountsList().stream()
                     .filter(mount -> asked.getWithoutList().contains(mount.getNode())).map(MountsSeen.Mount::getInTheWay).toList();
             return left.contains("") ? Optional.empty() : Optional.of(left);
         } catch (QuorumException _) {

@@ -174,6 +174,7 @@ public final class LocalVolume {
     public void mount(NodeConfig.Mount wanted, Optional<SavedMount> saved) throws IOException {
         var other = mount.get();
         if (other != null) throw new IOException("the volume is mounted at " + other.dir() + " already");
+        if (devices.isReader() && !wanted.readOnly()) throw new IOException("this node has a read-only key, so it cannot mount the volume writable");
         var made = LocalMount.start(wanted, config.volume().source(), this, node.meters, this::ended, saved);
         mount.set(made);
         // It may have ended before it was noted down.

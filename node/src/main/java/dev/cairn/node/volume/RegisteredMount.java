@@ -1,6 +1,7 @@
 package dev.cairn.node.volume;
 
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.SummaryRule;
@@ -58,7 +59,7 @@ public record RegisteredMount(MountClient mount, VolumeClient client, KernelList
         var mount = MountClient.start(server.system(), new MountClient.Options(devices.label().fsid(), identity.nodeId(),
                 identity.incarnation(), devices.directory(), devices::fence, devices::letIn, cacheBytes,
                 Math.max(1 << 20, Runtime.getRuntime().maxMemory() / DIRTY_PART_OF_HEAP), COMMIT_INTERVAL,
-                Math.max(4, 2 * Runtime.getRuntime().availableProcessors()), SummaryRule.INSTANCE, meters, listener));
+                Math.max(4, 2 * Runtime.getRuntime().availableProcessors()), SummaryRule.INSTANCE, meters, listener, devices.isReader()));
         // A machine of a cluster that ended its node would take a vote and disks from the others.
         BooleanSupplier unlimited = () -> devices.label().owned() || server.waitsFor().isPresent() || !server.slowJournalDisks().isEmpty();
         try {
@@ -79,7 +80,8 @@ public record RegisteredMount(MountClient mount, VolumeClient client, KernelList
             // volume must mount.
             var now = Time.now();
             var old = new AtomicBoolean();
-            var root = client.start("make-root", Operation.Hold.MODIFY, null, tx -> {
+            var root = devices.isReader() ? client.start("find-root", Operation.Hold.READ, null, tx -> Attributes.get(tx, Inode.ROOT_INO))
+                    : client.start("make-root", Operation.Hold.MODIFY, null, tx -> {
                 tx.lockInode(Inode.ROOT_INO, LockMode.WRITE);
                 old.set(Format1Items.remain(tx));
                 if (!old.get()) Namespace.makeRoot(tx, now, ThisUser.uid(), ThisUser.gid());

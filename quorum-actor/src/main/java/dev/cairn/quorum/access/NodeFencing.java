@@ -2,6 +2,7 @@ package dev.cairn.quorum.access;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.Threads;
+import dev.cairn.link.ReaderFilter;
 import dev.cairn.proto.Introduce;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.server.decision.Fencing;
@@ -58,7 +59,8 @@ public final class NodeFencing implements Fencing {
     @Override
     public CompletionStage<Void> refuse(Mount mount) {
         var here = gates.apply(mount.rid());
-        if (!shared || mount.nodeIncarnation() == identity.incarnation()) return here;
+        // No node writes for a reader, so no machine has to be shut out for its sake.
+        if (!shared || ReaderFilter.isReader(mount.nodeId()) || mount.nodeIncarnation() == identity.incarnation()) return here;
         return here.thenCompose(_ -> asked(mount.nodeIncarnation(), mount.rid())).exceptionallyCompose(_ -> withoutItsNode(mount));
     }
 

@@ -8,6 +8,7 @@ import dev.cairn.link.Link;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
+import dev.cairn.link.ReaderFilter;
 import dev.cairn.proto.DescribeVolume;
 import dev.cairn.proto.Introduced;
 import dev.cairn.proto.MountRefused;
@@ -32,11 +33,11 @@ public final class NodeService implements LinkService {
     /// @param waitsFor see [ServerAccess#waitsFor]
     /// @param reaches  the other slots that answer this node; empty if it has no slot or does not say
     public record Description(DeviceLabel label, Optional<String> waitsFor, Optional<Set<Integer>> reaches, String version, int formatMax,
-            boolean hasServer) {
+            boolean hasServer, boolean admitsReaders) {
         /// Of this node.
         public Description(DeviceLabel label, ServerAccess server) {
             this(label, server.waitsFor(), server.slots().map(quorum -> quorum.reach().answering()), Formats.programVersion(), Formats.NEWEST,
-                    server.slots().isPresent() && server.status().phase() == ServerStatus.Phase.SERVING);
+                    server.slots().isPresent() && server.status().phase() == ServerStatus.Phase.SERVING, true);
         }
     }
 
@@ -61,7 +62,8 @@ public final class NodeService implements LinkService {
                 .thenApply(said -> new Description(DeviceLabel.fromBytes(said.getLabel().toByteArray()),
                         Optional.of(said.getWaitsFor()).filter(why -> !why.isEmpty()),
                         said.hasReaches() ? Optional.of(Set.copyOf(said.getReaches().getSlotsList())) : Optional.empty(),
-                        Formats.versionOfField(said.getVersion()), Formats.ofField(said.getFormatMax()), said.getHasServer()));
+                        Formats.versionOfField(said.getVersion()), Formats.ofField(said.getFormatMax()), said.getHasServer(),
+                                said.getAdmitsReaders()));
     }
 
     /// Exchanges summaries over each link that is up. That needs no server, because an operator looks most when there is none. A failure
@@ -71,7 +73,8 @@ public final class NodeService implements LinkService {
     public static CompletableFuture<Void> exchange(List<LinkClient> links, NodeSummaries summaries, boolean wantsAll) {
         var request = NodeRequest.newBuilder().setExchangeSummaries(summaries.question(wantsAll)).build();
         return CompletableFuture.allOf(links.stream().flatMap(client -> client.linkNow().stream())
-                .map(link -> link.ask(NUMBER, request, SummariesExchanged.parser()).thenAccept(summaries::heard).exceptionally(_ -> null))
+                .map(link -> link.ask(NUMBER, link.clientKeyId() == 0 ? request : ReaderFilter.stripped(request), SummariesExchanged.parser())
+                        .thenAccept(summaries::heard).exceptionally(_ -> null))
                 .map(CompletionStage::toCompletableFuture).toArray(CompletableFuture<?>[]::new));
     }
 
@@ -87,8 +90,9 @@ public final class NodeService implements LinkService {
         switch (asked.getBodyCase()) {
             case DESCRIBE_VOLUME -> {
                 var said = description.get();
-                var reply = VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(said.label.forOtherNodes().toBytes())).setWaitsFor(said.waitsFor.orElse(""))
-                        .setVersion(said.version).setFormatMax(said.formatMax).setHasServer(said.hasServer);
+                var label = request.link().clientKeyId() == 0 ? said.label.forOtherNodes() : said.label.forReaders();
+                var reply = VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(label.toBytes())).setWaitsFor(said.waitsFor.orElse(""))
+                        .setVersion(said.version).setFormatMax(said.formatMax).setHasServer(said.hasServer).setAdmitsReaders(said.admitsReaders);
                 said.reaches.ifPresent(slots -> reply.getReachesBuilder().addAllSlots(slots));
                 request.reply(reply.build());
             }

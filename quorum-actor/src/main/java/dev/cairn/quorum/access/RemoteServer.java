@@ -86,6 +86,7 @@ public final class RemoteServer implements LinkService {
         private final Map<Long, ActorRef<ToMount>> mounts = new HashMap<>();     // by rid
         private Link link;
         private ActorRef<FromMount> listed;
+        private final ReaderDialect dialect = new ReaderDialect();
 
         Relay(ActorContext<Command> context) {
             this.context = context;
@@ -110,19 +111,22 @@ public final class RemoteServer implements LinkService {
                         // The ignoring actor never ends, so its entry would stay.
                         boolean wantsAnswer = !asked.replyTo().equals(context.getSystem().ignoreRef());
                         if (wantsAnswer && mounts.put(rid, asked.replyTo()) == null) context.watch(asked.replyTo());
-                        if (link != null) link.tell(ServerService.NUMBER, introduced(asked.request()));
+                        var request = introduced(asked.request());
+                        if (link != null) link.tell(ServerService.NUMBER, link.clientKeyId() == 0 ? request : dialect.toServer(request, link.clientKeyId()));
                     }
                     case Heard(var message) -> {
                         if (message.equals(ServerService.THERE_IS_ONE)) list();
                         else {
-                            var mount = mounts.get(message.getRid());
-                            if (mount != null) mount.tell(new ToMount(message));
+                            var own = dialect.fromServer(message);
+                            var mount = mounts.get(own.getRid());
+                            if (mount != null) mount.tell(new ToMount(own));
                         }
                     }
                 }
                 return Behaviors.same();
             }).onSignal(Terminated.class, gone -> {
                 mounts.values().removeIf(gone.getRef()::equals);
+                dialect.retain(mounts.keySet());
                 return Behaviors.same();
             }).build();
         }

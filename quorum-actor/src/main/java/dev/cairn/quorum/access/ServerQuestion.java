@@ -4,6 +4,8 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.Poll;
 import dev.cairn.block.Threads;
+import dev.cairn.proto.ClientKeys;
+import dev.cairn.proto.ClientsReport;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.FenceMount;
@@ -13,6 +15,7 @@ import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.GiveUpNodes;
+import dev.cairn.proto.ManageClients;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.MendTotals;
 import dev.cairn.proto.MountFound;
@@ -182,6 +185,19 @@ public final class ServerQuestion {
     public CompletionStage<CopiesReport> copies(boolean withUsage, Duration within) {
         return ask(ServerRequest.newBuilder().setManageCopies(ManageCopies.newBuilder().setWantsUsage(withUsage)), within)
                 .thenApply(reply -> unlessRefused(reply).getCopiesReport());
+    }
+
+    /// The table of client keys, for a question that names a known version. An older server has no keys. Fails when none answers in time.
+    public CompletionStage<ClientKeys> clientKeys(ManageClients question, Duration within) {
+        return ask(ServerRequest.newBuilder().setManageClients(question), within).thenApply(reply -> reply.getClientsReport().getTable());
+    }
+
+    /// Adds or revokes a client key, and returns the keys that there are then.
+    public ClientsReport manage(ManageClients order, Duration within) {
+        var reply = reply(ServerRequest.newBuilder().setManageClients(order), within);
+        if (reply.getRefused().getKind() == Refused.Kind.UNKNOWN_MOUNT) throw new QuorumException(
+                "the volume's server runs a Cairn before 0.8, which admits no client keys; upgrade all machines, then repeat this command");
+        return unlessRefused(reply).getClientsReport();
     }
 
     /// Raises the volume's format. The labels have followed when the answer comes.

@@ -56,7 +56,11 @@ public final class ServerService implements LinkService {
 
     @Override
     public void serve(LinkRequest request) throws InvalidProtocolBufferException {
-        CallingThread.tell(router, new Arrived(request.link(), request.message(ServerRequest.parser())));
+        forward(request.link(), request.message(ServerRequest.parser()));
+    }
+
+    void forward(Link link, ServerRequest request) {
+        CallingThread.tell(router, new Arrived(link, request));
     }
 
     private final class Router {

@@ -27,9 +27,11 @@ public final class SlotDoor implements AutoCloseable {
     private static final int QUESTIONS_MAX = 150;
 
     private final LinkServer server;
+    private final ClientGate readers;
 
-    private SlotDoor(LinkServer server) {
+    private SlotDoor(LinkServer server, ClientGate readers) {
         this.server = server;
+        this.readers = readers;
     }
 
     /// @param metadata the devices that this node serves
@@ -51,8 +53,13 @@ public final class SlotDoor implements AutoCloseable {
             Neighbours neighbours) throws IOException {
         var services = new HashMap<>(node.services());
         services.put(DeviceService.NUMBER, devices);
-        services.put(ServerService.NUMBER, new ServerService(access.system(), node.fsid(), neighbours));
-        return new SlotDoor(LinkServer.start(new LinkSettings(node.fsid(), node.keyring(), services).inviting(node.invited()), address));
+        var toServer = new ServerService(access.system(), node.fsid(), neighbours);
+        services.put(ServerService.NUMBER, toServer);
+        var question = new ServerQuestion(access.system(), node.fsid());
+        var readers = new ClientGate(node.fsid(), node.keyring(), new ClientGate.Services(devices, toServer::forward, services.get(NodeService.NUMBER)),
+                asked -> question.clientKeys(asked, ClientGate.VALID_FOR), System::nanoTime);
+        var settings = new LinkSettings(node.fsid(), node.keyring(), services).inviting(node.invited()).admitting(readers);
+        return new SlotDoor(LinkServer.start(settings, address), readers);
     }
 
     private static CompletionStage<Boolean> admits(ServerAccess access, long fsid, FindMount mount, int questions) {
@@ -77,5 +84,6 @@ public final class SlotDoor implements AutoCloseable {
     @Override
     public void close() {
         server.close();
+        readers.close();
     }
 }

@@ -28,6 +28,10 @@ public record NewHistory(long id, VolumeHistory.Cause cause, Instant began, Stri
         var ancestors = Stream.concat(Stream.of(0L), lineage.stream().map(VolumeHistory::getId))
                 .skip(Math.max(0, lineage.size() + 1 - ANCESTORS_MAX)).toList();
         var snapshot = first.snapshot().toBuilder();
+        // The state may be older than a revocation.
+        if (cause != VolumeHistory.Cause.NEW_ADDRESS && snapshot.hasClientKeys()) {
+            snapshot.getClientKeysBuilder().clearKeys().setVersion(snapshot.getClientKeys().getVersion() + 1);
+        }
         snapshot.getGeometryBuilder().clearLineage().addAllLineage(lineage).addLineageBuilder().setId(id).setCause(cause)
                 .addAllAncestors(ancestors).setForkEventNr(parent.eventNr()).setForkContents(JournalPoints.contents(parent))
                 .setBeganUnixSeconds(began.getEpochSecond()).setHost(host.substring(0, Math.min(host.length(), HOST_CHARS_MAX)));

@@ -46,6 +46,8 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
     private static final Logger LOG = LoggerFactory.getLogger(ServerEntity.class);
     /// Requests that share a journal entry. More gains nothing, and the entry is bounded.
     private static final int BATCH_REQUESTS_MAX = 256, BATCH_BYTES_MAX = 1 << 20;
+    /// A reader's request does not join a longer queue.
+    private static final int READERS_WAITING_MAX = 4096;
     private static final Duration PAUSE_MIN = Duration.ofMillis(100), PAUSE_MAX = Duration.ofSeconds(5);
     /// After somebody else has taken over: time enough to hear that this slot was taken for dead, and to end. A slot whose server
     /// keeps taking the journal back leaves its cluster.
@@ -245,6 +247,9 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
             LOG.debug("a request came while the server is {}", status.phase());
             return this;
         }
+        // The mount repeats it. The outbox has noted a renewal already, and forgets it only with the answer.
+        var request = arrived.message.request();
+        if (request.getOfReader() && !request.hasRenewLease() && waiting.size() >= READERS_WAITING_MAX) return this;
         waiting.add(arrived.message);
         next();
         return this;

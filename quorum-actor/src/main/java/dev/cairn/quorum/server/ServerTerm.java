@@ -297,8 +297,9 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         for (var from : work.requests) {
             var request = from.request();
             requests++;
-            if (request.getManageCopies().getSyncJournal()) journal.requestSync();
-            waits |= request.getManageCopies().getSyncJournal();
+            boolean syncs = request.getManageCopies().getSyncJournal() || !request.getManageClients().getRevoke().isEmpty();
+            if (syncs) journal.requestSync();
+            waits |= syncs;
             mounts.put(request.getRid(), from.replyTo());
             decision = decision.then(core.decide(request, now));
             waits |= !decision.events().isEmpty() || !decision.fences().isEmpty();
@@ -349,7 +350,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         if (decision.events().stream().anyMatch(event -> event.hasVolumeGrown() || event.hasFormatRaised())) followLabels(state);
         send(decision.sends());
         // Nodes and operators ask as well, each time under another name.
-        if (mounts.size() > state.mountCount()) mounts.keySet().retainAll(state.mounts().keySet());
+        if (mounts.size() > state.mounts().size()) mounts.keySet().retainAll(state.mounts().keySet());
         front.tell(new ServerEntity.BatchDone(context.getSelf(),
                 tick ? Optional.of(status(state)) : Optional.empty()));
     }
@@ -374,8 +375,8 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         for (int level = 1; level <= runs.deepest(); level++) runsByLevel.add(runs.level(level).size());
         var space = state.report();
         return new ServerStatus(Phase.SERVING, snapshotTrouble.or(core::inTheWay), Instant.now(), state.term(), settings.slot(),
-                state.mountCount(), space, state.pools().metadataLow(state.mountCount()),
-                state.mounts().keySet().stream().anyMatch(rid -> state.pools().dataExhausted(HolderId.mount(rid))), core.dataComes(System.nanoTime()),
+                state.mounts().size(), space, state.pools().metadataLow(state.mountCount()),
+                state.writers().keySet().stream().anyMatch(rid -> state.pools().dataExhausted(HolderId.mount(rid))), core.dataComes(System.nanoTime()),
                 List.copyOf(runsByLevel), runs.weight(0), state.mergeJobsOut(), requests, batches, state.limits().exceeded(),
                 core.archive(System.nanoTime()), core.snapshotTrouble(System.nanoTime()), longestStep.get(), "");
     }

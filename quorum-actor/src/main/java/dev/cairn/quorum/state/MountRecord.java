@@ -1,5 +1,6 @@
 package dev.cairn.quorum.state;
 
+import dev.cairn.link.ReaderFilter;
 import dev.cairn.proto.KeptReply;
 import dev.cairn.proto.ServerReply;
 import java.util.TreeMap;
@@ -14,6 +15,8 @@ public final class MountRecord {
     public final long nodeIncarnation;
     /// Its node has no devices.
     public final boolean served;
+    /// Its node has a client key instead of the secret.
+    public final boolean isReader;
     private final TreeMap<Long, ServerReply> kept = new TreeMap<>();
     private long forgottenNr;
 
@@ -22,6 +25,7 @@ public final class MountRecord {
         this.nodeId = nodeId;
         this.nodeIncarnation = nodeIncarnation;
         this.served = served;
+        isReader = ReaderFilter.isReader(nodeId);
     }
 
     void restore(long forgotten, Iterable<KeptReply> replies) {

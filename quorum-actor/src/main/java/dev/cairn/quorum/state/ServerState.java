@@ -8,6 +8,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.ClientKeys;
 import dev.cairn.proto.KeptReply;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.ManifestDelta;
@@ -55,6 +56,8 @@ public final class ServerState {
     private final ChunkMap chunks = new ChunkMap();
     private RunTable runs = new RunTable();
     private final TreeMap<Long, MountRecord> mounts = new TreeMap<>(Long::compareUnsigned);
+    private final TreeMap<Long, MountRecord> writers = new TreeMap<>(Long::compareUnsigned);
+    private ClientKeyTable clientKeys = new ClientKeyTable(ClientKeys.getDefaultInstance());
     private final TreeMap<SlotId, SlotNode> slotNodes = new TreeMap<>();
     private final TreeMap<Long, MergeTask> tasks = new TreeMap<>();
     private long nextJobId = 1;
@@ -117,6 +120,7 @@ public final class ServerState {
         }
         event.getMirrorEndedSnapshotsList().forEach(snapshots::endMirror);
         if (event.hasParking()) parking = event.getParking();
+        if (event.hasClientKeys()) clientKeys.apply(event.getClientKeys(), event.getNr());
         epochs = epochs.after(event);
         eventNr = event.getNr();
     }
@@ -161,13 +165,21 @@ public final class ServerState {
 
     private void join(ServerEvent.MountJoined joined) {
         pools.join(HolderId.mount(joined.getRid()));
-        mounts.put(joined.getRid(), new MountRecord(joined.getRid(), joined.getNodeId(), joined.getNodeIncarnation(), joined.getServed()));
+        add(new MountRecord(joined.getRid(), joined.getNodeId(), joined.getNodeIncarnation(), joined.getServed()));
+    }
+
+    /// A reader has an empty share, because a server of Cairn 0.7 takes it for a writer, and may journal a grant for it.
+    private void add(MountRecord mount) {
+        mounts.put(mount.rid, mount);
+        if (mount.isReader) pools.keepNothingFor(HolderId.mount(mount.rid));
+        else writers.put(mount.rid, mount);
     }
 
     private void gone(long rid) {
         for (var task : List.copyOf(tasks.values())) if (task.getRid() == rid) drop(task.getJobId());
         pools.giveBack(HolderId.mount(rid));
         mounts.remove(rid);
+        writers.remove(rid);
     }
 
     private void record(ServerEvent.LogRecorded log) {
@@ -255,6 +267,7 @@ public final class ServerState {
                     .setMetadataFreed(pools.metadataFreed().encoded()).setDataFree(pools.dataFree().encoded());
         if (geometry != null) snapshots.store().ifPresent(snapshot::setVolumeSnapshots);
         if (parking.hasPark()) snapshot.setParking(parking);
+        if (clientKeys.version() != 0) snapshot.setClientKeys(clientKeys.toMessage());
         if (chunks.version() > 0) snapshot.setChunkMap(chunks.toMessage());
         if (!journalHeads.isEmpty()) snapshot.getJournalBuilder().setBlocks(journalBlocks().encoded()).addAllHeads(journalHeads);
         for (var mount : mounts.values()) {
@@ -273,6 +286,7 @@ public final class ServerState {
         var state = new ServerState();
         state.eventNr = snapshot.getEventNr();
         state.parking = snapshot.getParking();
+        state.clientKeys = new ClientKeyTable(snapshot.getClientKeys());
         state.epochs = new Epochs(snapshot.getEpochsList());
         state.term = snapshot.getTerm();
         state.slot = snapshot.getSlot();
@@ -304,7 +318,7 @@ public final class ServerState {
         for (var mount : snapshot.getMountsList()) {
             var record = new MountRecord(mount.getRid(), mount.getNodeId(), mount.getNodeIncarnation(), mount.getServed());
             record.restore(mount.getForgottenNr(), mount.getKeptList());
-            state.mounts.put(record.rid, record);
+            state.add(record);
             state.pools.restoreShare(HolderId.mount(record.rid), ExtentSet.decode(mount.getMetadataShare()), ExtentSet.decode(mount.getDataShare()));
         }
         for (var task : snapshot.getTasksList()) {
@@ -348,12 +362,13 @@ public final class ServerState {
     }
 
     public SpaceReport report() {
-        return pools.report(mounts.size(), totals.inodes()).toBuilder().setInodeNumbers(nextInodeGroup * Tx.GROUP_INODES)
+        return pools.report(mountCount(), totals.inodes()).toBuilder().setInodeNumbers(nextInodeGroup * Tx.GROUP_INODES)
                 .setSnapshotNumbers(snapshots.lastNr()).setChunkMapEntries(chunks().chunkCount()).build();
     }
 
+    /// Of the mounts that need space, so without readers.
     public int mountCount() {
-        return mounts.size();
+        return writers.size();
     }
 
     /// For metrics.
@@ -436,6 +451,21 @@ public final class ServerState {
         return runs.takeDelta();
     }
 
+    /// The mounts that may change the volume. Only they get space and work.
+    public NavigableMap<Long, MountRecord> writers() {
+        return Collections.unmodifiableNavigableMap(writers);
+    }
+
+    /// Whether the rid is that of a mount with a client key.
+    public boolean isReader(long rid) {
+        return mounts.size() > writers.size() && mounts.containsKey(rid) && !writers.containsKey(rid);
+    }
+
+    public ClientKeyTable clientKeys() {
+        return clientKeys;
+    }
+
+    /// Writers and readers.
     public NavigableMap<Long, MountRecord> mounts() {
         return Collections.unmodifiableNavigableMap(mounts);
     }

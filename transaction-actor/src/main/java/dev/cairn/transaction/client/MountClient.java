@@ -48,7 +48,7 @@ public final class MountClient implements Submitter {
     public record Options(long fsid, String nodeId, long nodeIncarnation, DeviceDirectory devices,
                           LongFunction<CompletionStage<Void>> fence,
                           Supplier<CompletionStage<Void>> letIn, long cacheBytesMax, long dirtyBytesMax, Duration commitInterval, int ioThreads,
-                          Summary.Rule summaryRule, MeterRegistry meters, MountListener listener) {}
+                          Summary.Rule summaryRule, MeterRegistry meters, MountListener listener, boolean isReader) {}
 
     /// Each mount has a rid of its own, so none needs more than one.
     static final long EPOCH = 1;
@@ -65,10 +65,12 @@ public final class MountClient implements Submitter {
     /// Of the current mount. The cache outlives mounts, and reads by this.
     private volatile MountChunks chunks = new MountChunks();
     private final ChunkIo reading;
+    private final boolean isReader;
     private final ScheduledThreadPoolExecutor soon;
     private volatile MountStatus status = MountStatus.unknown(0);
 
     private MountClient(ActorSystem<?> system, Options options) {
+        isReader = options.isReader();
         io = Threads.pool("cairn-io", options.ioThreads());
         background = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-merge").daemon(true).priority(Thread.MIN_PRIORITY)
                 .factory());
@@ -120,6 +122,11 @@ public final class MountClient implements Submitter {
     @Override
     public MountChunks chunks() {
         return chunks;
+    }
+
+    @Override
+    public boolean isReader() {
+        return isReader;
     }
 
     /// For reads that need neither a lock nor the lease, because the reader checks what it gets.

@@ -72,6 +72,7 @@ final class Manifests {
             toRewrite.add(block.runId());
         }
         meters.lost(lostItems + damaged.stream().filter(Damage::losesItems).count());
+        if (transactions.isReader) toRewrite.clear();
         if (!toRewrite.isEmpty()) claimMerge();
     }
 

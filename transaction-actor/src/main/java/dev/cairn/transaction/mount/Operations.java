@@ -206,6 +206,7 @@ final class Operations {
     // May the operation start in the open transaction? Section 6: allocating ones not while metadata is low.
     private void admit(Operation operation, Prerequisites lacking) {
         if (operation.hold() == Operation.Hold.READ) return;
+        if (transactions.isReader) throw Errno.EROFS.failure();
         if (transactions.open.seq == 0) throw lacking.of(Kind.SEQ);
         // Whoever was let in is let out: the plan has set aside what the finish needs.
         if (operation.pin() != null) return;

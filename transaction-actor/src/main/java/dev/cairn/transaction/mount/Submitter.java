@@ -12,4 +12,9 @@ public interface Submitter {
     default MountChunks chunks() {
         return new MountChunks();
     }
+
+    /// Whether the mount has a client key. It can change nothing then, however the kernel has mounted it.
+    default boolean isReader() {
+        return false;
+    }
 }

@@ -59,6 +59,8 @@ public final class Transactions {
     public VolumeClock clock = VolumeClock.getDefaultInstance();
     /// See [Tx#format].
     public int format = Formats.V2;
+    /// The mount has a client key, so the server has given it no seqs and no space.
+    public boolean isReader;
     public final InodeGroups inodeGroups = new InodeGroups();
     final FileNumbers fileNumbers = new FileNumbers(locks);
     /// So that a commit's message, and its event in the journal, stay far below a megabyte.
@@ -97,6 +99,7 @@ public final class Transactions {
         follow(runs);
         this.open = new Transaction(firstSeq);
         this.nextSeq = secondSeq;
+        isReader = firstSeq == 0;
     }
 
     public void granted(InodeGrant grant) {

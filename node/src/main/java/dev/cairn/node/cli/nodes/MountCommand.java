@@ -5,6 +5,7 @@ import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.ClientKey;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.layout.VolumeFiles;
@@ -65,6 +66,7 @@ final class MountCommand extends Cairn.Subcommand {
         }
         // Looked at here although the node opens them again: what is wrong with a device belongs on this terminal.
         var fsid = VolumeFiles.fsid(parsed.volume(), new StateDirectory(parsed.state()));
+        ClientKey.requireReadOnlyMounts(parsed);
         var state = named != null ? named : new StateDirectory(defaultState(fsid, parsed.slot(), dir));
         if (parsed.slot().isPresent()) ContainerChecks.requirePersistent(List.of(state.dir()));
         state.create();

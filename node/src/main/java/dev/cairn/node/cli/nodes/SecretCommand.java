@@ -21,7 +21,7 @@ import picocli.CommandLine.Parameters;
         description = {"Prints or changes the volume's secret. Anybody who has it can mount the volume over the network, and read and change everything.", "",
             "Keep it in a file that only its owner can read, for 'cairn mount -o secret=FILE HOST:/ DIR'.", "",
             "With --new, all running nodes get a new secret, except those named by --without. A volume with several slots pauses for",
-            "some seconds. A machine that can still open the devices can read the new secret there. The command can be repeated."})
+            "some seconds. A machine that can still open the devices can read the new secret there. All client keys end. The command can be repeated."})
 final class SecretCommand extends StateCommand.Printing {
     private static final Duration WITHIN = Duration.ofMinutes(10);
 
@@ -82,6 +82,8 @@ final class SecretCommand extends StateCommand.Printing {
             print("  %s  %s", node.getId(), node.getAddress().isEmpty() ? "has the server" : "from " + node.getAddress());
         }
         if (changed.getLeftOutCount() > 0) print("Left out: %s", String.join(", ", changed.getLeftOutList()));
+        if (changed.getEndedClientsCount() > 0) print("These client keys end with the old secret, and their machines need new ones: %s",
+                String.join(", ", changed.getEndedClientsList()));
         for (var node : changed.getMissedList()) print("Node %s is not running. Write the new secret to its secret file before it starts.", node);
         for (int slot : changed.getSilentSlotsList()) print("Slot %d does not answer. It takes the new secret from the devices when it runs.", slot);
         changed.getUnsettledList().forEach(why -> progress().warn(advice().complete(why)));

@@ -46,6 +46,7 @@ final class StatusText {
         }
         text.addSlots();
         text.addMounts();
+        text.cluster.getClientsList().forEach(client -> text.add("client", ClientCommand.line(client)));
         text.addSpace();
         if (status.hasCluster()) {
             text.addSnapshots();
@@ -76,8 +77,9 @@ final class StatusText {
         add("health", status.getHealth());
         if (status.hasCluster() && (cluster.getNodesCount() > 1 || cluster.getSlotsCount() > 1)) {
             long reporting = cluster.getNodesList().stream().filter(node -> node.getState().equals("up")).count();
+            long readers = cluster.getNodesList().stream().filter(node -> node.getState().equals("reader")).count();
             add("cluster", "%s, %d of %d nodes report; this one is %s"
-                    .formatted(cluster.getHealth(), reporting, cluster.getNodesCount(), cluster.getNode()));
+                    .formatted(cluster.getHealth(), reporting, cluster.getNodesCount() - readers, cluster.getNode()));
         }
         add("node", "pid %d, version %s, up %s"
                 .formatted(status.getPid(), status.getVersion(), Ages.text(Duration.ofSeconds(status.getUptimeSeconds()))));

@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server.core;
 
+import dev.cairn.link.ReaderFilter;
 import dev.cairn.proto.MountFenced;
 import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerEvent.MountGone.Cause;
@@ -54,7 +55,8 @@ record ConfirmationDesk(ServerState state, LeaseDesk leases, HandoverDesk handov
             return;
         }
         taken.forEach(node -> nodes.confirmOff(draft, node));
-        handovers.nodeIsOff(incarnation);
+        // A reader chooses its incarnation, and could name that of a slot.
+        if (!ReaderFilter.isReader(nodeId)) handovers.nodeIsOff(incarnation);
         own.forEach(mount -> settle(draft, mount));
         done(draft, request);
     }

@@ -221,7 +221,8 @@ final class CutDesk {
     }
 
     private Optional<String> first(LongPredicate test, String sentence) {
-        return living().filter(test::test).findFirst().map(rid -> sentence.formatted(state.mounts().get(rid).nodeId));
+        return living().filter(rid -> !state.isReader(rid)).filter(test::test).findFirst()
+                .map(rid -> sentence.formatted(state.mounts().get(rid).nodeId));
     }
 
     private void fail(DecisionDraft draft, long nowNanos) {

@@ -16,6 +16,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.BiConsumer;
+import java.util.function.LongPredicate;
+import java.util.function.ObjLongConsumer;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -210,5 +213,29 @@ final class FileLockDesk {
 
     private static void answer(DecisionDraft draft, long rid, long requestNr, Outcome outcome) {
         draft.reply(rid, requestNr, ServerReply.newBuilder().setFileLock(FileLockAnswer.newBuilder().setOutcome(outcome)));
+    }
+
+    // ---- for ReaderDesk
+
+    List<FileLock> inTheWay(FileLock wanted) {
+        return held.inTheWay(wanted);
+    }
+
+    /// Visits each waiting request with the lock that it wants.
+    void forEachWaiting(BiConsumer<Object, FileLock> visitor) {
+        waiters.forEach(waiter -> visitor.accept(waiter, waiter.wanted));
+    }
+
+    void forEachRecalled(ObjLongConsumer<Object> visitor) {
+        delegations.forEachRecalled(visitor);
+    }
+
+    /// The locks and delegations of these mounts.
+    int heldCount(LongPredicate rids) {
+        return (int) held.all().stream().filter(lock -> rids.test(lock.getRid())).count() + delegations.count(rids);
+    }
+
+    int waitCount(LongPredicate rids) {
+        return (int) Stream.concat(waiters.stream(), deferred.keySet().stream()).filter(waiter -> rids.test(waiter.rid)).count();
     }
 }

@@ -85,7 +85,7 @@ final class FreeingDesk {
 
     private void look(long nowNanos) {
         boolean was = full;
-        full = state.mounts().keySet().stream().anyMatch(rid -> state.pools().dataExhausted(HolderId.mount(rid)));
+        full = state.writers().keySet().stream().anyMatch(rid -> state.pools().dataExhausted(HolderId.mount(rid)));
         if (!full || was) return;
         freedNanos = nowNanos;
         // An agent that gave up last time has new files to copy now.

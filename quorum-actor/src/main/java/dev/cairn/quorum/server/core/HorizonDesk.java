@@ -14,6 +14,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
+import java.util.function.LongPredicate;
 
 /// Knows which seqs may still be written, and so up to where the indexes of the volume are complete. Soft state: mounts bring
 /// their seqs when they register with a new server.
@@ -117,5 +118,9 @@ final class HorizonDesk {
 
     int waiting() {
         return questions.size();
+    }
+
+    int questionCount(LongPredicate rids) {
+        return (int) questions.stream().filter(question -> rids.test(question.rid)).count();
     }
 }

@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server.core;
 
+import dev.cairn.link.TokenBucket;
 import dev.cairn.proto.ServerEvent.MountGone.Cause;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.decision.Fencing;
@@ -48,6 +49,8 @@ final class LeaseDesk {
     private long termStarted, lastTick;
     /// When a network returns, its mounts return one by one. The first must not cost the others their locks.
     private long reprieveEnds;
+    /// A reader that fell silent and returned again and again would keep every dead mount from being given up.
+    private TokenBucket readerReprieves;
 
     LeaseDesk(ServerState state, ServerSettings settings, LockTable locks, NodeTable nodes) {
         this.nodes = nodes;
@@ -57,6 +60,7 @@ final class LeaseDesk {
     }
 
     void startTerm(long nowNanos) {
+        readerReprieves = new TokenBucket(Duration.ofMinutes(1), 1, nowNanos);
         for (long rid : state.mounts().keySet()) heard(rid, nowNanos);
         termStarted = lastTick = reprieveEnds = nowNanos;
     }
@@ -73,7 +77,8 @@ final class LeaseDesk {
     }
 
     void heard(long rid, long nowNanos) {
-        if (isSilent(rid, nowNanos)) reprieveUntil(nowNanos + settings.lease().toNanos());
+        if (isSilent(rid, nowNanos) && (!state.isReader(rid) || readerReprieves.take(1, nowNanos)))
+            reprieveUntil(nowNanos + settings.lease().toNanos());
         heardNanos.put(rid, nowNanos);
         var challengers = challenged.get(rid);
         if (challengers != null) challengers.replaceAll((_, _) -> true);
@@ -93,9 +98,9 @@ final class LeaseDesk {
         return nowNanos - heardNanos.getOrDefault(rid, nowNanos);
     }
 
-    /// The mount that is most likely to get a message.
+    /// The writer that is most likely to get a message.
     Optional<Long> heardLast() {
-        return state.mounts().keySet().stream().filter(this::lives).min(Comparator.comparingLong(rid -> silentNanos(rid, lastTick)));
+        return state.writers().keySet().stream().filter(this::lives).min(Comparator.comparingLong(rid -> silentNanos(rid, lastTick)));
     }
 
     /// Registered, and not given up.

@@ -9,6 +9,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.function.LongPredicate;
+import java.util.function.ObjLongConsumer;
 
 /// The files on whose locks one mount decides alone. A part of [FileLockDesk], which knows those locks only after the return.
 final class LockDelegations {
@@ -83,5 +85,14 @@ final class LockDelegations {
         holders.values().removeIf(holder -> holder.rid == rid);
         recalled.retainAll(holders.keySet());
         lastRequestNrs.remove(rid);
+    }
+
+    /// Visits each recalled delegation with the mount that has yet to return it.
+    void forEachRecalled(ObjLongConsumer<Object> visitor) {
+        recalled.stream().map(holders::get).forEach(holder -> visitor.accept(holder, holder.rid));
+    }
+
+    int count(LongPredicate rids) {
+        return (int) holders.values().stream().filter(holder -> rids.test(holder.rid)).count();
     }
 }

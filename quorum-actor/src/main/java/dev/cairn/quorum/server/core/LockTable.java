@@ -17,6 +17,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 
 /// Who holds which cluster lock, and who waits for it. Soft state: a new term begins with an empty table, and the mounts
@@ -78,9 +79,12 @@ final class LockTable {
     }
 
     private static final int LOOKS_THEN_WRITES = 2, WRONG = -8;
+    /// Each request searches the lock's queue, so a reader must not make that long.
+    private static final int READER_WAITERS_MAX = 2;
 
     private final LongSupplier seqs;
     private final BooleanSupplier alone;
+    private final LongPredicate isReader;
     private final TreeMap<Id, Lock> locks = new TreeMap<>();
     /// Locks that came with inode numbers and nobody else has asked for yet.
     private final FreshGroups fresh = new FreshGroups();
@@ -90,7 +94,9 @@ final class LockTable {
 
     /// @param seqs  gives a seq for each grant
     /// @param alone whether the volume has one mount: it may write wherever it reads, and asks once
-    LockTable(LongSupplier seqs, BooleanSupplier alone) {
+    /// @param isReader by rid. A reader never gets a lock to write
+    LockTable(LongSupplier seqs, BooleanSupplier alone, LongPredicate isReader) {
+        this.isReader = isReader;
         this.seqs = seqs;
         this.alone = alone;
     }
@@ -145,6 +151,7 @@ final class LockTable {
         var held = lock.holders.get(rid);
         if (held != null && !lock.revoked.containsKey(rid) && union(held.mode, mode) == held.mode)
             return List.of(new Effect.Grant(rid, requestNr, name, held.mode, held.seq));
+        if (isReader.test(rid) && lock.waiters.stream().filter(waiter -> waiter.rid() == rid).count() >= READER_WAITERS_MAX) return List.of();
         if (lock.waiters.stream().noneMatch(waiter -> waiter.rid() == rid && waiter.requestNr() == requestNr))
             lock.waiters.add(new Waiter(rid, requestNr, mode));
         var effects = new ArrayList<Effect>();
@@ -208,9 +215,11 @@ final class LockTable {
             var first = lock.waiters.peek();
             if (othersUnknown(first.rid())) return;
             var held = lock.holders.get(first.rid());
-            boolean guessed = first.mode() == LockMode.LOCK_READ && lock.looksThenWrites >= LOOKS_THEN_WRITES
+            boolean mayWrite = !isReader.test(first.rid());
+            boolean guessed = mayWrite && first.mode() == LockMode.LOCK_READ && lock.looksThenWrites >= LOOKS_THEN_WRITES
                     && lock.holders.values().stream().allMatch(holder -> holder.mode == LockMode.LOCK_WRITE);
-            var wanted = guessed || alone.getAsBoolean() ? LockMode.LOCK_WRITE : held == null ? first.mode() : union(held.mode, first.mode());
+            var wanted = guessed || (mayWrite && alone.getAsBoolean()) ? LockMode.LOCK_WRITE
+                    : held == null ? first.mode() : union(held.mode, first.mode());
             boolean hasLooked = held != null && wanted != held.mode && lock.holders.size() == 2 && lock.lastWriterRid != first.rid();
             boolean clear = true;
             for (var holder : lock.holders.entrySet()) {

@@ -81,8 +81,8 @@ final class MergeDesk {
     void offer(DecisionDraft draft, long preferred, long nowNanos) {
         if (state.mountCount() == 0 || nowNanos - noOfferBefore < 0 || !planner.mayWant(zeal(nowNanos))
                 || planner.next(zeal(nowNanos)) == null) return;
-        var next = state.mounts().higherKey(lastOffered);
-        long rid = preferred != 0 ? preferred : next != null ? next : state.mounts().firstKey();
+        var next = state.writers().higherKey(lastOffered);
+        long rid = preferred != 0 ? preferred : next != null ? next : state.writers().firstKey();
         lastOffered = rid;
         noOfferBefore = nowNanos + OFFER_AGAIN_NANOS;
         draft.send(rid, ServerMessage.newBuilder().setMergeAvailable(MergeAvailable.getDefaultInstance()));

@@ -71,9 +71,10 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
         leases.heard(rid, nowNanos);
         chunks.maps.joined(rid);
         var registered = MountRegistered.newBuilder().setLeaseMillis(settings.lease().toMillis())
-                .setFirstSeq(draft.seq()).setSecondSeq(draft.seq()).setSpace(freeing.grant(draft, rid, true, true, 0, nowNanos))
-                .setInodes(draft.inodes()).setInodeCount(state.totals().inodes()).setLimitsNr(state.limits().setBy())
-                .setClock(clock.now(nowNanos));
+                .setInodeCount(state.totals().inodes()).setLimitsNr(state.limits().setBy()).setClock(clock.now(nowNanos));
+        if (state.isReader(rid)) registered.getSpaceBuilder().setReport(state.report());
+        else registered.setFirstSeq(draft.seq()).setSecondSeq(draft.seq()).setSpace(freeing.grant(draft, rid, true, true, 0, nowNanos))
+                .setInodes(draft.inodes());
         joined(rid, registered.build());
         draft.keep(rid, nr, ServerReply.newBuilder().setRegistered(registered));
         draft.reply(rid, nr, ServerReply.newBuilder().setRegistered(registered.setManifest(state.manifest())));
@@ -81,6 +82,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
     }
 
     private void joined(long rid, MountRegistered registered) {
+        if (state.isReader(rid)) return;
         horizon.given(rid, List.of(registered.getFirstSeq(), registered.getSecondSeq()));
         locks.table().fresh(rid, registered.getInodes());
     }
@@ -130,7 +132,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
 
     ServerReply.Builder renewal(long nowNanos) {
         return ServerReply.newBuilder().setLeaseRenewed(LeaseRenewed.newBuilder().setLimitsNr(state.limits().setBy())
-                .setLeaseMillis(settings.lease().toMillis()).setLocks(settings.locks() / Math.max(1, state.mountCount()))
+                .setLeaseMillis(settings.lease().toMillis()).setLocks(settings.locks() / Math.max(1, state.mounts().size()))
                 .setClock(clock.now(nowNanos)));
     }
 

@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.LongPredicate;
+import java.util.function.ObjLongConsumer;
 
 /// Finds out whether files without a name are open on other machines before one of them is deleted. Soft state: whoever asks
 /// asks a new server again.
@@ -46,7 +47,8 @@ final class OpenFilesDesk {
 
     void ask(DecisionDraft draft, long rid, long requestNr, FindUsers request) {
         for (var asked : questions.values()) if (asked.rid == rid && asked.requestNr == requestNr) return;
-        var question = new Question(rid, requestNr, request, state.mounts().keySet());
+        boolean concernsReaders = request.getInosCount() > 0 || request.hasGrew();
+        var question = new Question(rid, requestNr, request, (concernsReaders ? state.mounts() : state.writers()).keySet());
         long number = draft.seq();
         questions.put(number, question);
         push(draft, number, question);
@@ -55,7 +57,7 @@ final class OpenFilesDesk {
 
     void inUse(DecisionDraft draft, ServerRequest request) {
         var question = questions.get(request.getInUse().getQuestion());
-        if (question != null) question.knowsWriters &= request.getInUse().getKnowsWriters();
+        if (question != null && !state.isReader(request.getRid())) question.knowsWriters &= request.getInUse().getKnowsWriters();
         heard(draft, request.getRid(), request.getInUse().getQuestion(), request.getInUse().getInosList());
         draft.reply(request, ServerReply.newBuilder().setInUseTaken(InUseTaken.getDefaultInstance()));
     }
@@ -108,5 +110,10 @@ final class OpenFilesDesk {
                 .addAllWriteBackInos(question.request.getWriteBackInosList()).setWrittenIno(question.request.getWrittenIno());
         if (question.request.hasGrew()) ask.setGrew(question.request.getGrew());
         for (long other : question.toHear) draft.send(other, ServerMessage.newBuilder().setAskInUse(ask));
+    }
+
+    /// Visits each question with each mount that has yet to answer it.
+    void forEachUnanswered(ObjLongConsumer<Object> visitor) {
+        questions.values().forEach(asked -> asked.toHear.forEach(rid -> visitor.accept(List.of(asked.rid, asked.requestNr), rid)));
     }
 }

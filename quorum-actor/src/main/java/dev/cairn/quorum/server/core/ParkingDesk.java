@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server.core;
 
+import dev.cairn.link.ReaderFilter;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.Park;
 import dev.cairn.proto.ParkAnswer;
@@ -24,6 +25,7 @@ final class ParkingDesk {
     private final FileLockDesk fileLocks;
     private final OpenFilesDesk openFiles;
     private long sinceNanos;
+    private final ReaderTurns readerTurns = new ReaderTurns();
 
     ParkingDesk(ServerState state, FileLockDesk fileLocks, OpenFilesDesk openFiles) {
         this.state = state;
@@ -52,13 +54,32 @@ final class ParkingDesk {
         var holder = state.parking().getNodeId();
         boolean ends = request.getPark().getStep() == Park.Step.END;
         boolean done = holder.equals(node) || (holder.isEmpty() && !ends);
-        if (done) {
+        boolean isReader = state.isReader(request.getRid());
+        if (isReader && holder.isEmpty()) {
+            holder = readerTurns.yieldsTo(request.getRid(), nowNanos);
+            done &= holder.isEmpty();
+        } else if (!isReader && !ends && ReaderFilter.isReader(holder)) {
+            readerTurns.writerWaits(node, nowNanos);
+        }
+        // A reader gets its time once for each step.
+        if (done && (!isReader || ends || request.getPark().getStepValue() > state.parking().getPark().getStepValue())) {
+            noteEnd(nowNanos);
             sinceNanos = nowNanos;
             change(draft, ends ? Parking.getDefaultInstance()
                     : Parking.newBuilder().setNodeId(node).setRid(request.getRid()).setPark(request.getPark()).build());
         }
         var answer = ParkAnswer.newBuilder().setDone(done).setOtherNode(done ? "" : holder);
         draft.keepAndReply(request, ServerReply.newBuilder().setParked(answer));
+    }
+
+    private void noteEnd(long nowNanos) {
+        if (isPaused() && ReaderFilter.isReader(state.parking().getNodeId())) {
+            readerTurns.paused(state.parking(), nowNanos - sinceNanos, nowNanos);
+        }
+    }
+
+    private boolean isPaused() {
+        return state.parking().getPark().getStep() == Park.Step.PAUSE;
     }
 
     /// The parked mount may not be fenced yet, and its locks must not be in the way of its own successor.
@@ -77,13 +98,15 @@ final class ParkingDesk {
     }
 
     void tick(DecisionDraft draft, long nowNanos) {
-        if (state.parking().hasPark() && nowNanos - sinceNanos > PARKED_MAX.toNanos()) {
+        boolean ofReader = ReaderFilter.isReader(state.parking().getNodeId());
+        if (state.parking().hasPark() && nowNanos - sinceNanos > (ofReader ? ReaderDesk.WAIT_MAX : PARKED_MAX).toNanos()) {
+            noteEnd(nowNanos);
             change(draft, Parking.getDefaultInstance());
         }
     }
 
     private void change(DecisionDraft draft, Parking next) {
-        boolean wasPaused = state.parking().getPark().getStep() == Park.Step.PAUSE;
+        boolean wasPaused = isPaused();
         // Older versions need a body that they know, and this one changes nothing.
         draft.emit(ServerEvent.newBuilder().setParking(next).setSeqsReserved(ServerEvent.SeqsReserved.newBuilder().setEnd(state.seqEnd())));
         if (wasPaused) {

@@ -63,6 +63,8 @@ public final class ServerCore {
     private final SnapshotDesk snapshots;
     private final FormatDesk formats;
     private final CutDesk cuts;
+    private final ReaderDesk readers;
+    private final ClientKeyDesk clientKeys;
     private final HandoverDesk handovers = new HandoverDesk();
     /// A program has asked for a file lock before all mounts had said what they hold.
     private boolean fileLockAsked;
@@ -88,7 +90,7 @@ public final class ServerCore {
         draft = new DecisionDraft(state);
         var validator = new RequestValidator(state);
         manifest = new ManifestNews(state);
-        lockTable = new LockTable(draft::seq, () -> state.mountCount() == 1);
+        lockTable = new LockTable(draft::seq, () -> state.mounts().size() == 1, state::isReader);
         locks = new LockDesk(state, lockTable, manifest);
         horizon = new HorizonDesk(state, manifest);
         openFiles = new OpenFilesDesk(state);
@@ -112,6 +114,9 @@ public final class ServerCore {
         mounts = new MountDesk(state, settings, clock, formats, leases, handovers, nodes, manifest, locks, horizon, fileLocks, openFiles,
                 archive, freeing, chunks);
         confirmations = new ConfirmationDesk(state, leases, handovers, nodes, mounts);
+        readers = new ReaderDesk(state, leases, lockTable, fileLocks, openFiles, chunks.maps, manifest,
+                new ReaderQuotas(state, settings, lockTable, fileLocks, archive, horizon));
+        clientKeys = new ClientKeyDesk(state, readers::evictions);
     }
 
     /// First call of a term, after the journal has been replayed; its events are persisted before any request is decided.
@@ -161,7 +166,7 @@ public final class ServerCore {
             draft.refuse(request, Refused.Kind.WRONG_PROTOCOL, "protocol %d, the server speaks %d".formatted(request.getProtocol(), PROTOCOL));
         else if (request.getFsid() != state.geometry().getFsid())
             draft.refuse(request, Refused.Kind.WRONG_VOLUME, "volume %016x, this is %016x".formatted(request.getFsid(), state.geometry().getFsid()));
-        else if (!isOfExpelledMount(request) && !awaitsADisk(request))
+        else if (!isOfExpelledMount(request) && !awaitsADisk(request) && readers.admits(request, nowNanos))
             serve(request, nowNanos);
         cuts.advance(draft, nowNanos);
         horizon.answer(draft, lockTable.allKnown());
@@ -220,7 +225,9 @@ public final class ServerCore {
             case GET_MANIFEST -> sendManifest(request);
             case GET_SPACE_REPORT -> draft.reply(request, ServerReply.newBuilder().setSpaceReport(state.report()));
             case GET_TOTALS -> draft.reply(request, ServerReply.newBuilder().setTotalsRead(totals.read(request.getGetTotals())));
-            case GET_MOUNTS -> draft.reply(request, ServerReply.newBuilder().setMountsSeen(mounts.seen(nowNanos)));
+            case GET_MOUNTS -> draft.reply(request,
+                    ServerReply.newBuilder().setMountsSeen(mounts.seen(nowNanos).toBuilder().addAllClients(clientKeys.rows())));
+            case MANAGE_CLIENTS -> clientKeys.manage(draft, request, clock.now(nowNanos).getUnixSeconds(), nowNanos);
             case FIND_MOUNT -> draft.reply(request, ServerReply.newBuilder().setMountFound(mounts.find(draft, request.getFindMount(), nowNanos)));
             case READ_STATE -> reading.read(draft, request, request.getReadState());
             case RESIZE -> size.resize(draft, request, request.getResize());
@@ -246,7 +253,8 @@ public final class ServerCore {
             case GET_HORIZON -> ofMount(request, nowNanos, () -> horizon.ask(draft, rid, nr));
             case EXCHANGE_SEQS -> ofMount(request, nowNanos, () -> horizon.exchange(draft, request));
             case FIND_USERS -> ofMount(request, nowNanos, () -> {
-                openFiles.ask(draft, rid, nr, request.getFindUsers());
+                if (state.isReader(rid)) readers.closedOrphans(draft, request);
+                else openFiles.ask(draft, rid, nr, request.getFindUsers());
                 if (request.getFindUsers().getWriteBackInosCount() > 0) openFiles.skipSilent(draft, other -> leases.isSilent(other, nowNanos));
             });
             case IN_USE -> ofMount(request, nowNanos, () -> openFiles.inUse(draft, request));
@@ -315,7 +323,10 @@ public final class ServerCore {
         leases.tick(draft, nowNanos, () -> needed(nowNanos));
         if (nowNanos - lastPushes > PUSH_AGAIN_NANOS) {
             lastPushes = nowNanos;
-            locks.carryOut(draft, lockTable.unanswered());
+            var revokes = lockTable.unanswered();
+            locks.carryOut(draft, revokes);
+            readers.tick(draft, revokes, nowNanos);
+            clientKeys.tick(nowNanos);
             horizon.push(draft);
             cuts.push(draft);
             openFiles.skipSilent(draft, rid -> leases.isSilent(rid, nowNanos));
@@ -341,9 +352,8 @@ public final class ServerCore {
 
     /// The mounts that others wait for. Freeing deleted files waits for every mount, but that matters only when space is low.
     private Set<Long> needed(long nowNanos) {
-        var rids = state.mounts().keySet();
-        if (state.pools().metadataLow(state.mountCount())
-                || rids.stream().anyMatch(rid -> !leases.isSilent(rid, nowNanos) && state.pools().dataLow(HolderId.mount(rid)))) return rids;
+        if (state.pools().metadataLow(state.mountCount()) || state.writers().keySet().stream()
+                .anyMatch(rid -> !leases.isSilent(rid, nowNanos) && state.pools().dataLow(HolderId.mount(rid)))) return state.mounts().keySet();
         var needed = lockTable.awaited(fileLockAsked || horizon.waiting() > 0);
         needed.addAll(horizon.awaited());
         needed.addAll(cuts.awaited(nowNanos));

@@ -192,9 +192,9 @@ public final class DecisionDraft {
         }
     }
 
-    /// Tells every mount to ask how much there is.
+    /// Tells every writer to ask how much there is. A reader asks after each renewal of its lease.
     public void pushGrowth() {
-        for (long rid : state.mounts().keySet())
+        for (long rid : state.writers().keySet())
             send(rid, ServerMessage.newBuilder().setVolumeGrew(VolumeGrew.getDefaultInstance()));
     }
 

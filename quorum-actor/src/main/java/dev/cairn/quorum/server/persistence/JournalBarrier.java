@@ -38,8 +38,8 @@ final class JournalBarrier {
 
     /// Whether commits that follow this state may be answered before the replicas have them. A recovery from such a state warns of that.
     static boolean allowsLag(ServerState state) {
-        var first = state.mounts().firstEntry();
-        return first != null && Stream.concat(state.mounts().values().stream().map(mount -> mount.nodeId),
+        var first = state.writers().firstEntry();
+        return first != null && Stream.concat(state.writers().values().stream().map(mount -> mount.nodeId),
                 state.chunks().devices().stream().map(VolumeDevice::getNodeId)).anyMatch(node -> !node.equals(first.getValue().nodeId));
     }
 

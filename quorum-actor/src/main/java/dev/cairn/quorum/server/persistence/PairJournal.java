@@ -125,7 +125,7 @@ abstract sealed class PairJournal implements TermJournal permits ExclusiveJourna
             nextStampTick = ticks + STAMP_TICKS;
             stampDataInBackground(PairStamps.stamp(state, eventNr));
         }
-        stampIsDue |= state.mounts().isEmpty() && batch.stream().anyMatch(ServerEvent::hasMountGone);
+        stampIsDue |= state.writers().isEmpty() && batch.stream().anyMatch(ServerEvent::hasMountGone);
         if (eventNr == markedEventNr || (!tick && (batch.isEmpty() || batch.stream().anyMatch(ServerEvent::hasLogRecorded)))) {
             return;
         }

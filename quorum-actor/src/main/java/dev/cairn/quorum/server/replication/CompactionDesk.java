@@ -90,7 +90,7 @@ final class CompactionDesk {
 
     /// A volume without mounts is about to get one, and rebuilds nothing before that.
     Occupancy survey(Spread spread) {
-        boolean hasWorker = !workers.isEmpty() || state.mounts().isEmpty();
+        boolean hasWorker = !workers.isEmpty() || state.writers().isEmpty();
         var lasting = lastingSnapshots();
         int lastingCount = lasting.isEmpty() ? 0 : state.snapshots().all().toList().indexOf(lasting.getLast()) + 1;
         return new Occupancy(state.chunks(), state.pools(), spread, blocks -> hasWorker && !stuck.overlaps(blocks), lastingCount);

@@ -215,6 +215,10 @@ public final class MapDesk {
         return state.mounts().keySet().stream().mapToLong(rid -> settled.getOrDefault(rid, 0L)).min().orElse(map().version());
     }
 
+    public boolean hasSettled(long rid, long version) {
+        return settled.getOrDefault(rid, 0L) >= version;
+    }
+
     /// A mount that has just registered has made no call yet.
     public void joined(long rid) {
         settled.put(rid, map().version());

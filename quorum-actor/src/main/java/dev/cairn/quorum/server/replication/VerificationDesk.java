@@ -58,7 +58,7 @@ final class VerificationDesk {
 
     /// False while all mounts run version 0.3. Copies are then dropped unverified, as that version does.
     boolean isPossible() {
-        var rids = state.mounts().keySet();
+        var rids = state.writers().keySet();
         return maps.map().hasOwnedDevices() && (rids.isEmpty() || rids.stream().anyMatch(rid -> able.getOrDefault(rid, true)));
     }
 
@@ -158,7 +158,7 @@ final class VerificationDesk {
 
     /// The device's own node if that can, or else the one that has begun.
     private Optional<String> verifier(VolumeDevice device) {
-        return state.mounts().values().stream().filter(mount -> works.test(mount.rid) && able.getOrDefault(mount.rid, true))
+        return state.writers().values().stream().filter(mount -> works.test(mount.rid) && able.getOrDefault(mount.rid, true))
                 .map(mount -> mount.nodeId).max(Comparator.<String, Boolean>comparing(device.getNodeId()::equals)
                         .thenComparing(device.getVerifier()::equals).thenComparing(Comparator.naturalOrder()));
     }

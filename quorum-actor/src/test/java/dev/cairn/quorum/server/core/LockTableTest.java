@@ -24,7 +24,7 @@ class LockTableTest {
     private static final LockName NAME = name(1);
     private long seq;
     private boolean alone;
-    private final LockTable table = new LockTable(() -> ++seq, () -> alone);
+    private final LockTable table = new LockTable(() -> ++seq, () -> alone, _ -> false);
 
     @Test
     void the_only_mount_may_write_what_it_asks_to_read() {

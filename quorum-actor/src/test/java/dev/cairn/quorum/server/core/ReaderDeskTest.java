@@ -1,0 +1,383 @@
+package dev.cairn.quorum.server.core;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.block.Formats;
+import dev.cairn.block.TestSeeds;
+import dev.cairn.link.RandomMessages;
+import dev.cairn.link.ReaderFilter;
+import dev.cairn.proto.AcquireLock;
+import dev.cairn.proto.AwaitContents;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.ClientKeyRecord;
+import dev.cairn.proto.ClientRow;
+import dev.cairn.proto.Farewell;
+import dev.cairn.proto.FileLock;
+import dev.cairn.proto.FileLockAnswer;
+import dev.cairn.proto.FindUsers;
+import dev.cairn.proto.FollowMap;
+import dev.cairn.proto.LockFile;
+import dev.cairn.proto.LockMode;
+import dev.cairn.proto.LockName;
+import dev.cairn.proto.ManageClients;
+import dev.cairn.proto.Park;
+import dev.cairn.proto.RegisterMount;
+import dev.cairn.proto.RenewLease;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.ServerMessage;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.ServerSnapshot;
+import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.proto.VolumeHistory;
+import dev.cairn.quorum.history.NewHistory;
+import dev.cairn.quorum.server.decision.Decision;
+import dev.cairn.quorum.server.decision.ServerSettings;
+import dev.cairn.quorum.state.ServerState;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.function.BooleanSupplier;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/// The server with a writer and a reader, whose requests pass the real filter.
+class ReaderDeskTest {
+    private static final VolumeGeometry GEOMETRY = ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V4).build();
+    private static final long KEY = 0x7000_0000_0000_0abcL;
+    private static final long SECRET = 11;
+    private static final long OPERATOR = 99;
+    private static final long WRITER = 1;
+    private static final long READER = ReaderFilter.rid(KEY, 1);
+    private static final LockName LOCK = LockName.newBuilder().setKind(LockName.Kind.INODE_GROUP).build();
+    /// The wait, and then the lease of the evicted mount.
+    private static final Duration EVICTED_WITHIN = ReaderDesk.WAIT_MAX.plusSeconds(10);
+
+    private final Map<Long, ServerReply> replies = new HashMap<>();
+    private final List<ServerMessage> pushed = new ArrayList<>();
+    private final List<ServerEvent> journal = new ArrayList<>();
+    /// These renew their leases and settle the map.
+    private final Set<Long> running = new LinkedHashSet<>();
+    private ServerState state = new ServerState();
+    private ServerCore core;
+    private long requestNr;
+    private long nowNanos;
+    private boolean readerSettles = true;
+
+    @BeforeEach
+    void start() {
+        startServer();
+        assertThat(add("render7", KEY).hasClientsReport()).isTrue();
+        register(WRITER);
+        register(READER);
+    }
+
+    private void startServer() {
+        state = ServerState.restore(state.snapshot());
+        core = new ServerCore(state, ServerSettings.DEFAULT);
+        hear(core.startTerm(GEOMETRY, 0, nowNanos));
+    }
+
+    private void hear(Decision decision) {
+        journal.addAll(decision.events());
+        for (var message : decision.sends()) {
+            if (message.hasReply()) {
+                replies.put(message.getReply().getRequestNr(), message.getReply());
+            } else {
+                pushed.add(message);
+            }
+        }
+        decision.fences().forEach(mount -> hear(core.fenced(mount.rid())));
+    }
+
+    private long send(long rid, ServerRequest.Builder body) {
+        var request = body.setProtocol(1).setFsid(GEOMETRY.getFsid()).setRid(rid).setRequestNr(++requestNr).build();
+        if (rid == ReaderFilter.rid(KEY, rid)) {
+            assertThat(ReaderFilter.refusal(request, KEY)).isEmpty();
+            request = ReaderFilter.confined(request, "render7");
+        }
+        hear(core.decide(request, nowNanos));
+        return requestNr;
+    }
+
+    private ServerReply ask(long rid, ServerRequest.Builder body) {
+        return replies.get(send(rid, body));
+    }
+
+    private ServerReply manage(ManageClients.Builder order) {
+        return ask(OPERATOR, ServerRequest.newBuilder().setManageClients(order));
+    }
+
+    private ServerReply add(String name, long id) {
+        return manage(ManageClients.newBuilder().setSecretId(SECRET).setAdd(ClientKeyRecord.newBuilder().setId(id).setName(name)));
+    }
+
+    private List<ClientRow> clients() {
+        return manage(ManageClients.newBuilder()).getClientsReport().getClientsList();
+    }
+
+    private static RegisterMount.Builder mount(long rid) {
+        return RegisterMount.newBuilder().setNodeId("n" + (int) rid).setVersion("0.8.0").setFormatMax(Formats.NEWEST).setServed(true);
+    }
+
+    private ServerReply register(long rid) {
+        running.add(rid);
+        return ask(rid, ServerRequest.newBuilder().setRegisterMount(mount(rid)));
+    }
+
+    private long acquire(long rid, LockName name, LockMode mode) {
+        return send(rid, ServerRequest.newBuilder().setAcquireLock(AcquireLock.newBuilder().setName(name).setMode(mode)));
+    }
+
+    private long lockFile(long rid, long ino, LockFile.Kind kind) {
+        return send(rid, ServerRequest.newBuilder().setLockFile(LockFile.newBuilder().setKind(kind)
+                .setLock(FileLock.newBuilder().setIno(ino).setWrite(rid == WRITER))));
+    }
+
+    private boolean park(long rid, Park.Step step) {
+        return ask(rid, ServerRequest.newBuilder().setPark(Park.newBuilder().setStep(step).setLocksAny(true))).getParked().getDone();
+    }
+
+    /// Lets time pass until the condition holds, or the time is over. Returns the time that has passed.
+    private Duration pass(Duration most, BooleanSupplier until) {
+        long beganNanos = nowNanos;
+        while (nowNanos - beganNanos < most.toNanos() && !until.getAsBoolean()) {
+            nowNanos += ServerSettings.DEFAULT.tick().toNanos();
+            for (long rid : running) {
+                send(rid, ServerRequest.newBuilder().setRenewLease(RenewLease.getDefaultInstance()));
+                if (rid != READER || readerSettles) {
+                    send(rid, ServerRequest.newBuilder().setFollowMap(FollowMap.newBuilder().setSettledVersion(state.chunks().version())));
+                }
+            }
+            hear(core.tick(nowNanos));
+        }
+        return Duration.ofNanos(nowNanos - beganNanos);
+    }
+
+    private void assertEvictedUntil(BooleanSupplier othersGoOn) {
+        assertThat(pass(EVICTED_WITHIN.multipliedBy(2), othersGoOn)).isBetween(ReaderDesk.WAIT_MAX, EVICTED_WITHIN);
+        assertThat(state.mounts().keySet()).containsExactly(WRITER);
+        assertThat(clients().getFirst().getEvictions()).isOne();
+    }
+
+    // ---- what a reader gets
+
+    @Test
+    void a_reader_gets_no_space_and_changes_no_figure_of_df() {
+        var before = state.report();
+        var registered = register(READER + 1).getRegistered();
+        assertThat(registered.getSpace().toBuilder().clearReport().build().getAllFields()).isEmpty();
+        assertThat(List.of(registered.getFirstSeq(), registered.getSecondSeq(), registered.getInodes().getGroups())).containsOnly(0L);
+        assertThat(state.report()).isEqualTo(before);
+    }
+
+    @Test
+    void a_reader_that_is_alone_gets_only_a_read_lock() {
+        send(WRITER, ServerRequest.newBuilder().setFarewell(Farewell.getDefaultInstance()));
+        assertThat(replies.get(acquire(READER, LOCK, LockMode.LOCK_READ)).getLockGranted().getMode()).isEqualTo(LockMode.LOCK_READ);
+    }
+
+    @Test
+    void a_writer_deletes_what_a_reader_has_closed_last() {
+        var found = ask(READER, ServerRequest.newBuilder().setFindUsers(FindUsers.newBuilder().addInos(7))).getUsersFound();
+        assertThat(found.getInosList()).as("the reader must not try to delete it").containsExactly(7L);
+        pass(Duration.ofSeconds(2), () -> false);
+        assertThat(pushed).filteredOn(ServerMessage::hasReapOrphans).extracting(ServerMessage::getRid).containsExactly(WRITER);
+    }
+
+    @Test
+    void the_empty_share_of_a_reader_costs_a_silent_writer_nothing() {
+        running.remove(WRITER);
+        pass(Duration.ofSeconds(20), () -> false);
+        assertThat(state.mounts()).containsKey(WRITER);
+    }
+
+    // ---- a reader in the way
+
+    @Test
+    void a_reader_that_keeps_nobody_waiting_stays() {
+        acquire(READER, LOCK, LockMode.LOCK_READ);
+        lockFile(READER, 5, LockFile.Kind.TRY);
+        lockFile(WRITER, 5, LockFile.Kind.TRY);
+        pass(EVICTED_WITHIN.multipliedBy(2), () -> false);
+        assertThat(state.mounts()).containsKey(READER);
+    }
+
+    @Test
+    void a_reader_that_keeps_a_lock_is_evicted() {
+        acquire(READER, LOCK, LockMode.LOCK_READ);
+        long wanted = acquire(WRITER, LOCK, LockMode.LOCK_WRITE);
+        assertEvictedUntil(() -> replies.containsKey(wanted));
+    }
+
+    @Test
+    void a_reader_whose_file_lock_a_writer_waits_for_is_evicted() {
+        lockFile(READER, 5, LockFile.Kind.TRY);
+        long wanted = lockFile(WRITER, 5, LockFile.Kind.WAIT);
+        assertEvictedUntil(() -> replies.containsKey(wanted));
+    }
+
+    @Test
+    void a_reader_whose_file_lock_a_writer_polls_for_is_evicted() {
+        lockFile(READER, 5, LockFile.Kind.TRY);
+        assertEvictedUntil(() -> replies.get(lockFile(WRITER, 5, LockFile.Kind.TRY)).getFileLock().getOutcome()
+                == FileLockAnswer.Outcome.DONE);
+    }
+
+    @Test
+    void a_reader_that_does_not_say_what_it_has_open_is_evicted() {
+        long asked = send(WRITER, ServerRequest.newBuilder().setFindUsers(FindUsers.newBuilder().addInos(7)));
+        assertEvictedUntil(() -> replies.containsKey(asked));
+    }
+
+    @Test
+    void a_reader_that_tells_a_new_server_nothing_is_evicted() {
+        startServer();
+        send(WRITER, ServerRequest.newBuilder().setRegisterMount(mount(WRITER).setAgain(true).setTerm(state.term())));
+        assertEvictedUntil(() -> !state.mounts().containsKey(READER));
+    }
+
+    @Test
+    void a_reader_that_does_not_follow_the_map_is_evicted() {
+        readerSettles = false;
+        var map = ChunkMapDelta.newBuilder().setWhole(true).setVersion(5);
+        state = ServerState.restore(state.snapshot().toBuilder().setChunkMap(map).build());
+        startServer();
+        for (long rid : running) {
+            send(rid, ServerRequest.newBuilder().setRegisterMount(mount(rid).setAgain(true).setTerm(state.term())));
+        }
+        assertEvictedUntil(() -> !state.mounts().containsKey(READER));
+    }
+
+    @Test
+    void a_reader_cannot_prolong_or_repeat_its_pause() {
+        assertThat(park(READER, Park.Step.PAUSE)).isTrue();
+        long wanted = lockFile(WRITER, 5, LockFile.Kind.TRY);
+        assertThat(pass(Duration.ofMinutes(5), () -> replies.containsKey(wanted) || !park(READER, Park.Step.PAUSE)))
+                .isBetween(ReaderDesk.WAIT_MAX, ReaderDesk.WAIT_MAX.plusSeconds(1));
+        assertThat(replies).containsKey(wanted);
+        assertThat(pass(Duration.ofMinutes(5), () -> park(READER, Park.Step.PAUSE)))
+                .isBetween(Duration.ofMinutes(2), Duration.ofMinutes(3));
+    }
+
+    @Test
+    void a_writer_that_waits_gets_the_next_turn_to_restart() {
+        assertThat(park(READER, Park.Step.TAKE_TURN)).isTrue();
+        assertThat(park(WRITER, Park.Step.TAKE_TURN)).isFalse();
+        park(READER, Park.Step.END);
+        assertThat(park(READER, Park.Step.TAKE_TURN)).isFalse();
+        assertThat(park(WRITER, Park.Step.TAKE_TURN)).isTrue();
+    }
+
+    // ---- memory
+
+    private long answered(LongStream requests) {
+        return requests.filter(replies::containsKey).count();
+    }
+
+    @Test
+    @Tag("slow")
+    void what_a_key_holds_in_the_server_is_bounded() {
+        assertThat(answered(LongStream.range(0, 6000).map(ino -> lockFile(READER, ino, LockFile.Kind.TRY))))
+                .isBetween((long) ReaderQuotas.FILE_LOCKS_MAX, ReaderQuotas.FILE_LOCKS_MAX + 100L);
+        assertThat(answered(LongStream.range(0, 2000)
+                .map(nr -> send(READER, ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(nr))))))
+                .isBetween((long) ReaderQuotas.OTHER_WAITS_MAX, ReaderQuotas.OTHER_WAITS_MAX + 100L);
+        LongStream.range(0, 100).forEach(nr -> register(ReaderFilter.rid(KEY, 2 + nr)));
+        assertThat(state.mounts()).hasSize(1 + ReaderDesk.MOUNTS_OF_KEY_MAX);
+        long share = ServerSettings.DEFAULT.locks() / state.mounts().size();
+        assertThat(answered(LongStream.range(0, 3 * share)
+                .map(group -> acquire(READER, LOCK.toBuilder().setGroup((1L << 40) + group).build(), LockMode.LOCK_READ))))
+                .isBetween(2 * share, 2 * share + 5000);
+    }
+
+    // ---- keys
+
+    @Test
+    void a_revoked_key_loses_its_mount_and_gets_no_other() {
+        assertThat(manage(ManageClients.newBuilder().setRevoke("render8")).getRefused().getWhy()).contains("no key render8");
+        manage(ManageClients.newBuilder().setRevoke("render7"));
+        assertThat(ask(READER, ServerRequest.newBuilder().setRenewLease(RenewLease.getDefaultInstance()))).isNull();
+        assertThat(pass(Duration.ofMinutes(1), () -> !state.mounts().containsKey(READER))).isLessThan(Duration.ofSeconds(10));
+        startServer();
+        assertThat(register(READER + 1)).isNull();
+        assertThat(clients()).isEmpty();
+    }
+
+    @Test
+    void a_name_is_given_once_for_each_secret() {
+        assertThat(add("render7", KEY).hasClientsReport()).as("a repeat").isTrue();
+        assertThat(add("render7", 5L << 32).getRefused().getWhy()).contains("exists already");
+        assertThat(add("a/b", 5L << 32).getRefused().getWhy()).contains("letters");
+        assertThat(add("other", KEY + 1).getRefused().getWhy()).contains("repeat the command");
+        manage(ManageClients.newBuilder().setSecretId(SECRET + 2));
+        assertThat(clients()).isEmpty();
+    }
+
+    @Test
+    void no_earlier_state_and_no_older_server_brings_a_revoked_key_back() {
+        var before = ServerState.restore(state.snapshot());
+        journal.clear();
+        manage(ManageClients.newBuilder().setRevoke("render7"));
+        var recovered = NewHistory.now(VolumeHistory.Cause.RECOVERY, "a").begin(before, before);
+        assertThat(recovered.clientKeys().all()).isEmpty();
+        // An older server knows neither field, and builds its snapshot anew.
+        var older = ServerState.restore(before.snapshot().toBuilder().clearClientKeys().build());
+        journal.forEach(event -> older.apply(event.toBuilder().clearClientKeys().build()));
+        assertThat(ServerState.restore(older.snapshot()).clientKeys().all()).isEmpty();
+    }
+
+    // ---- any request
+
+    /// All but the mounts, the parking, and the counters that rise with every lock and every term.
+    private ServerSnapshot lastingState() {
+        var snapshot = state.snapshot().toBuilder().clearEventNr().clearSeqEnd().clearClockSeconds().clearParking().clearTerm()
+                .clearEpochs();
+        var writers = snapshot.getMountsList().stream().filter(mount -> !ReaderFilter.isReader(mount.getNodeId())).toList();
+        snapshot.getChunkMapBuilder().clearVersion();
+        return snapshot.clearMounts().addAllMounts(writers).build();
+    }
+
+    @Test
+    @Tag("simulation")
+    void nothing_that_passes_the_filter_changes_the_volume_or_breaks_the_server() {
+        var kinds = RandomMessages.kinds(ServerRequest.getDefaultInstance());
+        var random = new SplittableRandom(TestSeeds.chosenOr(1, 1).findFirst().orElseThrow());
+        var messages = new RandomMessages(random);
+        pass(Duration.ofSeconds(5), () -> false);
+        var before = lastingState();
+        var passed = new LinkedHashSet<ServerRequest.BodyCase>();
+        running.remove(READER);
+        for (int i = 1; i <= 20_000; i++) {
+            var envelope = ServerRequest.newBuilder().setProtocol(1).setFsid(GEOMETRY.getFsid()).setRequestNr(++requestNr)
+                    .setRid(ReaderFilter.rid(KEY, 4L * (i / 1000) + random.nextInt(4))).build();
+            if (!state.mounts().containsKey(envelope.getRid())) {
+                send(envelope.getRid(), ServerRequest.newBuilder().setRegisterMount(mount(envelope.getRid())));
+            }
+            var request = messages.ofKind(envelope, kinds.get(random.nextInt(kinds.size())));
+            request = random.nextInt(4) == 0 ? request : ReaderFilter.stripped(request);
+            request = random.nextInt(4) == 0 ? messages.mutated(request) : request;
+            if (ReaderFilter.refusal(request, KEY).isEmpty()) {
+                passed.add(request.getBodyCase());
+                hear(core.decide(ReaderFilter.confined(request, "render7"), nowNanos));
+            }
+            if (i % 20 == 0) {
+                pass(ServerSettings.DEFAULT.tick(), () -> false);
+            }
+            if (i % 2500 == 0) {
+                startServer();
+                send(WRITER, ServerRequest.newBuilder().setRegisterMount(mount(WRITER).setAgain(true).setTerm(state.term())));
+            }
+        }
+        assertThat(lastingState()).isEqualTo(before);
+        assertThat(passed).contains(ServerRequest.BodyCase.LOCK_FILE, ServerRequest.BodyCase.PARK, ServerRequest.BodyCase.FOLLOW_MAP);
+        assertThat(replies.values()).noneMatch(reply -> reply.getLockGranted().getMode() == LockMode.LOCK_WRITE);
+    }
+}
