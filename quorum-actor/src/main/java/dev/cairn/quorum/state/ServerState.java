@@ -118,7 +118,7 @@ public final class ServerState {
             case BODY_NOT_SET -> throw new IllegalStateException(
                     "event %d is of a kind that this version does not know".formatted(event.getNr()));
         }
-        event.getMirrorEndedSnapshotsList().forEach(snapshots::endMirror);
+        event.getMirrorEndedSnapshotsList().forEach(nr -> snapshots.endMirror(nr));
         if (event.hasParking()) parking = event.getParking();
         if (event.hasClientKeys()) clientKeys.apply(event.getClientKeys(), event.getNr());
         epochs = epochs.after(event);
