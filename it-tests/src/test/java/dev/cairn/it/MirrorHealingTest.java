@@ -8,6 +8,8 @@ import dev.cairn.proto.MirrorPulled;
 import dev.cairn.text.Json;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -128,6 +130,28 @@ class MirrorHealingTest {
         assertThat(pullFromOldSource().getRepairedFiles()).isEqualTo(1);
         assertEqual();
         status().orFail();
+    }
+
+    /// A sector of zeros has the checksum of a hole, so it does not travel. Version 0.7 then misses the next sector of that block.
+    @Test
+    void a_missed_write_is_found_where_the_mirror_has_a_hole() throws IOException {
+        sites.shell("cd source; for image in near far later; do echo end | dd of=$image bs=1 seek=1M; done; truncate -s 2M near later;"
+                + "echo end | dd of=far bs=1 seek=8T");
+        pullWithOldVersion();
+        var sector = "dd if=/dev/%s of=source/%s bs=512 seek=%d count=1 conv=notrunc";
+        var sectors = Map.of("near", 800L, "far", 1L << 32, "later", 800L);
+        sectors.forEach((image, nr) -> sites.shell(sector.formatted("zero", image, nr)));
+        pullWithOldVersion();
+        List.of("near", "far").forEach(image -> sites.shell(sector.formatted("urandom", image, sectors.get(image) + 1)));
+        pullWithOldVersion();
+
+        assertThat(pull().getRepairedFiles()).isEqualTo(2);
+        status().orFail();
+        sites.shell("cmp source/near target/copy/near; cmp -i 2T -n 1M source/far target/copy/far");
+
+        sites.shell(sector.formatted("urandom", "later", 801) + "; truncate -s 50M source/later");
+        assertThat(pullFromOldSource().getContentBytes()).isLessThan(2 * CHUNK_BYTES);
+        sites.shell("cmp source/later target/copy/later");
     }
 
     @Test

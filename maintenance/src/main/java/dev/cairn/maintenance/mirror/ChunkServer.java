@@ -6,6 +6,7 @@ import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.maintenance.compare.ContentDigest;
+import dev.cairn.maintenance.compare.ExtentMap;
 import dev.cairn.maintenance.compare.FileHandle;
 import dev.cairn.maintenance.compare.Pipeline;
 import dev.cairn.maintenance.compare.TreePaths;
@@ -89,6 +90,9 @@ final class ChunkServer implements AutoCloseable {
     private MirrorFrame.Chunk answer(MirrorFrame.Read read) throws IOException {
         var chunk = MirrorFrame.Chunk.newBuilder();
         try {
+            if (read.getSeeksData()) {
+                return chunk.setDataOffset(seekData(read)).build();
+            }
             var bytes = file(read.getPath()).read(buffer, read.getOffset(), read.getLength());
             if (!read.getUnlessSha256().isEmpty() && read.getUnlessSha256().equals(ContentDigest.sha256(bytes.asByteBuffer()))) {
                 return chunk.setSame(true).build();
@@ -97,6 +101,14 @@ final class ChunkServer implements AutoCloseable {
         } catch (IOException e) {
             snapshot.requireExists();
             return chunk.setUnreadable(FileHandle.reason(e)).build();
+        }
+    }
+
+    private long seekData(MirrorFrame.Read read) throws IOException {
+        try (var file = tree.open(TreePaths.text(read.getPath()), HeldFile.REGULAR)) {
+            var stat = snapshot.view.stat(file.status().ino());
+            var span = new ExtentMap(snapshot.view, stat.getIno(), stat.getSize()).at(read.getOffset());
+            return span.isHole() ? span.end() : read.getOffset();
         }
     }
 

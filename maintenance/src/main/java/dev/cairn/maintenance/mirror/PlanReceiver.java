@@ -121,7 +121,7 @@ final class PlanReceiver {
 
     private DataRanges basisOf(MirrorEntry entry, ConfinedTree tree) throws IOException {
         try (var file = tree.open(TreePaths.text(entry.getBasis()), HeldFile.REGULAR)) {
-            return new DataRanges(new ExtentMap(target.volume.live, file.status().ino(), file.status().bytes()), plan);
+            return new DataRanges(new ExtentMap(target.volume.live, file.status().ino(), file.status().bytes()), offset -> offset, plan);
         }
     }
 

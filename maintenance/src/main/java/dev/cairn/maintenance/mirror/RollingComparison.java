@@ -1,5 +1,6 @@
 package dev.cairn.maintenance.mirror;
 
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.maintenance.compare.ExtentMap;
 import dev.cairn.maintenance.compare.Metadata;
@@ -151,7 +152,7 @@ final class RollingComparison {
                 }
                 var entry = planNames(saved, tree, next.ino(), path, plan);
                 long size = entry.getMetadata().getSize();
-                var ranges = new DataRanges(new ExtentMap(saved.view, next.ino(), size), plan);
+                var ranges = new DataRanges(new ExtentMap(saved.view, next.ino(), size), offset -> seekData(path, offset), plan);
                 long reached = ranges.add(next.offset(), size, left);
                 left -= ranges.bytes();
                 parts.add(new Part(entry, next.offset()));
@@ -164,6 +165,14 @@ final class RollingComparison {
             plan.sendEnd();
         }
         return parts;
+    }
+
+    /// A source of version 0.7 takes the question for a read of one byte, so all its holes are compared.
+    private long seekData(String path, long offset) throws IOException {
+        out.send(MirrorFrame.newBuilder().setRead(MirrorFrame.Read.newBuilder().setPath(TreePaths.bytes(path)).setOffset(offset)
+                .setLength(1).setSeeksData(true)));
+        long found = in.expect(MirrorFrame.BodyCase.CHUNK).getChunk().getDataOffset();
+        return Math.max(offset, found - found % Sizes.BLOCK_BYTES);
     }
 
     /// The entries put back the attributes that a write changes. Without entries, the other names would seem changed by a stranger.
