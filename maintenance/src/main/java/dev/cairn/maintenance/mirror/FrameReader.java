@@ -19,10 +19,13 @@ import org.jspecify.annotations.Nullable;
 /// Reads what a [FrameWriter] has written. Every frame that it returns has passed its checksum and the [FrameRules].
 @NullMarked
 final class FrameReader implements Closeable {
+    /// They take about a minute.
+    private static final int KEEPALIVES_OF_LONG_WAIT = 6;
     private final DataInputStream in;
     private @Nullable MirrorFrame ahead;
     private long bytes;
     private @Nullable Duration waitMax;
+    private @Nullable Runnable onLongWait;
 
     FrameReader(InputStream in) {
         this.in = new DataInputStream(new BufferedInputStream(in, FrameWriter.BUFFER_BYTES));
@@ -31,6 +34,11 @@ final class FrameReader implements Closeable {
     /// From now on, a wait for a frame fails in the end even though keepalives arrive.
     void limitWait(Duration limit) {
         waitMax = limit;
+    }
+
+    /// The action runs once, when nothing but keepalives has arrived for a minute.
+    void onLongWait(Runnable action) {
+        onLongWait = action;
     }
 
     /// Takes the next frame only if it is of this kind. A failure of the other side is thrown.
@@ -72,7 +80,11 @@ final class FrameReader implements Closeable {
     private MirrorFrame read() throws IOException {
         long beganNanos = System.nanoTime();
         var frame = readAny();
-        for (; frame.hasKeepalive(); frame = readAny()) {
+        for (int keepalives = 1; frame.hasKeepalive(); frame = readAny(), keepalives++) {
+            if (keepalives == KEEPALIVES_OF_LONG_WAIT && onLongWait != null) {
+                onLongWait.run();
+                onLongWait = null;
+            }
             if (waitMax != null && System.nanoTime() - beganNanos >= waitMax.toNanos()) {
                 throw new IOException("the source has read nothing for " + Ages.text(waitMax) + ": see whether its tier's agent runs");
             }

@@ -83,6 +83,8 @@ public final class Pull {
         for (int attempt = 1; !isDone; attempt++) {
             try (var link = new WatchedLink(dialer.connect())) {
                 var in = new FrameReader(link.input());
+                in.onLongWait(() -> observer.note("the source answers, but has sent nothing for a minute: 'cairn status' there shows "
+                        + "whether it waits for a tier or for free space"));
                 var out = new FrameWriter(link.output());
                 isDone = pull(link, in, out, options.skipsUnreadable && attempt < ATTEMPTS_MAX);
                 result.setReceivedBytes(result.getReceivedBytes() + in.bytes()).setSentBytes(result.getSentBytes() + out.bytes());

@@ -8,6 +8,7 @@ import dev.cairn.proto.FileMetadata;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
 import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -15,6 +16,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.Random;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -77,6 +79,24 @@ class FrameReaderTest {
         assertThat(entry.getMetadata().getSize()).isBetween(0L, 1L << 62);
         assertThat(frame.getRange().getFrom()).isBetween(0L, frame.getRange().getTo());
         assertThat(frame.getRead().getLength()).isBetween(0, 1 << 18);
+    }
+
+    @Test
+    void the_first_long_wait_is_reported() throws IOException {
+        var stream = new ByteArrayOutputStream();
+        for (int keepalives : List.of(5, 5, 6, 20)) {
+            for (int sent = 0; sent < keepalives; sent++) {
+                stream.writeBytes(framed(MirrorFrame.newBuilder().setKeepalive(true).build().toByteArray()));
+            }
+            stream.writeBytes(framed(MirrorFrame.newBuilder().setEnd(true).build().toByteArray()));
+        }
+        var in = new FrameReader(new ByteArrayInputStream(stream.toByteArray()));
+        var reports = new AtomicInteger();
+        in.onLongWait(reports::incrementAndGet);
+        for (int expected : List.of(0, 0, 1, 1)) {
+            in.expect(MirrorFrame.BodyCase.END);
+            assertThat(reports).hasValue(expected);
+        }
     }
 
     @Test
