@@ -134,6 +134,29 @@ class MirrorFailureTest {
     }
 
     @Test
+    void a_promotion_and_its_dry_run_are_refused_if_the_volume_can_make_no_snapshot() throws IOException {
+        sites.grantNoSnapshotLeases();
+        var earlier = pull().getSnapshot();
+        sites.shell("echo new >source/photos/1");
+        pull();
+        int made = 0;
+        while (sites.cairn("snapshot", "create", "own-" + made, sites.target).code() == 0) {
+            made++;
+        }
+        assertFails(promote("--dry-run", "--snapshot", earlier), "delete", "not promoted");
+        assertFails(promote("--snapshot", earlier), "delete", "not promoted");
+        sites.cairn("mirror", "status", sites.target).orFail();
+
+        sites.shell("echo newer >source/photos/1");
+        assertFails(tryPull(), "delete");
+        assertFails(promote("--dry-run"), "delete", "not promoted");
+        assertFails(promote(), "delete", "not promoted");
+        sites.cairn("snapshot", "delete", "own-0", sites.target).orFail();
+        promote().orFail();
+        assertThat(TwoSites.describe(mirror)).isEqualTo(TwoSites.describe(sites.source));
+    }
+
+    @Test
     void a_projects_quota_refuses_the_promotion_and_its_dry_run() throws IOException {
         sites.shell("chattr -R -p 9 source/photos");
         pull();

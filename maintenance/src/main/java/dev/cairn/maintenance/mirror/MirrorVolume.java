@@ -118,6 +118,13 @@ public final class MirrorVolume implements AutoCloseable {
         return snapshots().stream().filter(info -> info.getName().equals(name)).findFirst().orElse(null);
     }
 
+    /// Why this snapshot could not be made now. The result is empty if it could, or if it exists.
+    String snapshotObstacle(String name) throws IOException {
+        var question = GetSnapshots.newBuilder().setName(name).setWantedName(name);
+        var found = live.ask(AdminRequest.newBuilder().setGetSnapshots(question)).getSnapshots();
+        return found.getSnapshotsCount() > 0 ? "" : found.getObstacle();
+    }
+
     SnapshotInfo createSnapshot(String name) throws IOException {
         return change(ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)));
     }

@@ -62,9 +62,9 @@ public final class Promotion {
         return switch (start()) {
             case KEEP -> {
                 new ForeignChanges(target).requireNoneWhileIdle(remedy());
-                yield accepted(record.getHeld());
+                yield snapshottable(record.getHeld());
             }
-            case FINISH_PLAN -> accepted(record.getPending());
+            case FINISH_PLAN -> snapshottable(record.getPending());
             case RESTORE_CHOSEN -> restorable(momentOf(Objects.requireNonNull(chosen)));
             case RESTORE_HELD -> restorable(record.getHeld());
             case RESTORE_PENDING -> restorable(record.getPending());
@@ -101,6 +101,15 @@ public final class Promotion {
             throw new IOException("%s lacks files that the source could not read: --partial accepts that%s"
                     .formatted(moment.getLocalSnapshot(), whole.getCreatedSec() == 0 ? "" : ", and --snapshot " + whole.getLocalSnapshot()
                             + " takes the complete pull of " + Instant.ofEpochSecond(whole.getCreatedSec())));
+        }
+        return moment;
+    }
+
+    /// The promotion has to make the moment's snapshot if a pull has not got so far, or if somebody has deleted it.
+    private MirrorMoment snapshottable(MirrorMoment moment) throws IOException {
+        var obstacle = volume.snapshotObstacle(accepted(moment).getLocalSnapshot());
+        if (!obstacle.isEmpty()) {
+            throw new IOException("the mirror is not promoted, because it cannot make a snapshot: " + obstacle);
         }
         return moment;
     }

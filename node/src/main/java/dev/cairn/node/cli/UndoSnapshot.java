@@ -26,6 +26,7 @@ import org.jspecify.annotations.NullMarked;
 /// caller's newest snapshot serves again if the path has not changed since, and otherwise the oldest gives way.
 @NullMarked
 public record UndoSnapshot(VolumeCommand command, VolumePath path, String name) {
+    public static final String OPTION_ADVICE = "; --no-snapshot goes on without one";
     /// So the snapshot still has nearly all of its time.
     private static final Duration REUSED_WITHIN = Duration.ofHours(1);
 
@@ -42,11 +43,22 @@ public record UndoSnapshot(VolumeCommand command, VolumePath path, String name) 
         return create();
     }
 
-    /// Tells a dry run what [#obtain] would delete.
+    /// Tells a dry run what [#obtain] would delete, and fails where that would be refused.
     public void forecast(String source) {
         var own = ownAtLimit();
-        oldest(own, source).filter(_ -> !canReuse(own))
-                .ifPresent(oldest -> command.progress().warn("this would delete " + oldest + ", the oldest snapshot of your restores"));
+        if (!canReuse(own)) {
+            oldest(own, source).ifPresentOrElse(
+                    oldest -> command.progress().warn("this would delete " + oldest + ", the oldest snapshot of your restores"),
+                    this::requireNoObstacle);
+        }
+    }
+
+    private void requireNoObstacle() {
+        var question = GetSnapshots.newBuilder().setName(name).setWantedName(name);
+        var obstacle = command.ask(askedDirectory(), request -> request.setGetSnapshots(question)).getSnapshots().getObstacle();
+        if (!obstacle.isEmpty()) {
+            throw refusal(new CommandFailure(obstacle));
+        }
     }
 
     public SnapshotInfo create() {
@@ -61,7 +73,7 @@ public record UndoSnapshot(VolumeCommand command, VolumePath path, String name) 
 
     public static CommandFailure refusal(CommandFailure cause) {
         return new CommandFailure("nothing has been changed, because no snapshot can be made first (" + cause.getMessage()
-                + "); --no-snapshot goes on without one", cause);
+                + ")" + OPTION_ADVICE, cause);
     }
 
     private SnapshotInfo change(ChangeSnapshots.Builder change) {

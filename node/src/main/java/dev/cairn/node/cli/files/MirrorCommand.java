@@ -20,6 +20,7 @@ import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.cli.Progress;
+import dev.cairn.node.cli.UndoSnapshot;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.cli.VolumePath;
 import dev.cairn.node.config.Advice;
@@ -316,7 +317,7 @@ final class MirrorCommand extends Cairn.Group {
                 this.top = FileNames.text(top);
             }
 
-            /// The dry run's list of files is of no interest, but its refusal is.
+            /// The dry run's list of files is of no interest, but its refusal is. A promotion does not have the restore's options.
             @Override
             public void check(String name) {
                 var given = environment();
@@ -324,7 +325,7 @@ final class MirrorCommand extends Cairn.Group {
                 var quiet = new Environment(new PrintStream(OutputStream.nullOutputStream()), new PrintStream(refusal, true, UTF_8),
                         given.variables(), given.cwd(), given.volume());
                 if (runCommand(quiet, "snapshot", "restore", "--dry-run", "--delete", name, top) != Cairn.OK) {
-                    refusal.toString(UTF_8).lines().forEach(given.err()::println);
+                    refusal.toString(UTF_8).replace(UndoSnapshot.OPTION_ADVICE, "").lines().forEach(given.err()::println);
                     throw new CommandFailure("snapshot " + name + " cannot be restored, so the mirror is not promoted: remove the cause, "
                             + "or choose another --snapshot");
                 }

@@ -73,6 +73,8 @@ final class SnapshotDesk {
         table.all().filter(info -> selects(asked, info)).limit(PAGE_ROWS)
                 .forEach(info -> list.addSnapshots(asked.getSizes() ? table.withSizes(info) : info));
         if (asked.getManifest() && list.getSnapshotsCount() > 0) list.setManifest(table.manifest(list.getSnapshots(0).getNr()));
+        if (!asked.getWantedName().isEmpty())
+            obstacle(SnapshotInfo.newBuilder().setName(asked.getWantedName())).ifPresent(list::setObstacle);
         var reply = ServerReply.newBuilder().setSnapshots(list);
         if (asked.getLease() && list.getSnapshotsCount() > 0)
             reply.setSnapshotLeaseMillis((int) leases.grant(list.getSnapshots(0).getNr(), nowNanos).toMillis());
