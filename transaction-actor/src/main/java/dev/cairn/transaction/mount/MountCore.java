@@ -163,7 +163,7 @@ public final class MountCore {
         manifests.reportDamage();
         mapFollower.tick();
         programLocks.tick();
-        if (operations.isChanging()) commits.busy();
+        if (operations.isChanging(settings.commitInterval())) commits.busy();
         commits.tick();
         if (!registration.serving()) commits.leaseIsOver();
         if (settings.chunkIo().chunks().hasLostWrites()) mountAgain("too many devices that had its unflushed writes have failed or restarted");

@@ -332,8 +332,11 @@ final class Operations {
     }
 
     /// Whether a change has begun and not ended. A writer that waits for a slow disk or a lock has not fallen idle.
-    boolean isChanging() {
-        return transactions.hasUnfinishedWrites() || waits.hasAny(operation -> operation.hold() != Operation.Hold.READ);
+    ///
+    /// @param stuckAfter a longer wait, as for an agent that frees space, must not keep other programs from their early commits
+    boolean isChanging(Duration stuckAfter) {
+        return transactions.hasUnfinishedWrites() || waits.hasAny(waiter -> waiter.operation().hold() != Operation.Hold.READ
+                && effects.nowNanos - waiter.sinceNanos() < stuckAfter.toNanos());
     }
 
     /// Resumes writers when blocks have arrived, or when no agent frees any after all.

@@ -57,8 +57,8 @@ final class Waits {
         return waiters.isEmpty() ? List.of() : waiters.stream().filter(waiter -> waiter.lacking.kind == kind).toList();
     }
 
-    boolean hasAny(Predicate<Operation> which) {
-        return parked.values().stream().flatMap(LinkedHashSet::stream).map(Parked::operation).anyMatch(which);
+    boolean hasAny(Predicate<Parked> which) {
+        return parked.values().stream().flatMap(LinkedHashSet::stream).anyMatch(which);
     }
 
     /// Nobody waits any more; what they waited for finds them gone.

@@ -325,6 +325,22 @@ class MountCoreTest {
     }
 
     @Test
+    void a_change_that_has_waited_for_a_whole_interval_holds_up_no_early_commit() {
+        var space = SpaceGrant.newBuilder().setReport(FULL).addMetadata(Extent.newBuilder().setStart(100).setCount(1000));
+        var grew = ServerMessage.newBuilder().setRid(RID).setTerm(1).setVolumeGrew(VolumeGrew.getDefaultInstance()).build();
+        on(answer(sentOn(new MountEvent.Heard(grew)), ServerReply.newBuilder().setRefilled(space)));
+        on(operation("stuck", Operation.Hold.MODIFY, false, tx -> tx.lockInode(1L << 30, LockMode.WRITE)));
+        for (int minutes = 0; minutes < 60; minutes += 10) {
+            assertThat(commitsAtTickAfter(Duration.ofMinutes(10))).isFalse();
+        }
+        grant(sentOn(operation("write", Operation.Hold.MODIFY, false, tx -> {
+            tx.lockInode(1, LockMode.WRITE);
+            tx.put(new Key((byte) 1, 1, (byte) 1, 0, 0), new byte[1]);
+        })));
+        assertThat(commitsAtTickAfter(Duration.ofSeconds(200))).isTrue();
+    }
+
+    @Test
     void neither_fsync_nor_enospc_overtakes_the_blocks_that_a_commit_has_brought() {
         var commit = commitWithFullVolume();
         var grant = SpaceGrant.newBuilder().setReport(FULL).addData(Extent.newBuilder().setStart(10_000).setCount(60_000));
