@@ -71,6 +71,7 @@ class LossTest extends OnTwoMounts {
 
     @Test
     void every_descriptor_that_was_open_hears_and_no_other_does() throws Exception {
+        Trickle.spendEarlyCommits(a);
         var log = synced("log", "kept ");
         var closed = synced("closed", "kept");
         var untouched = synced("untouched", "kept");
