@@ -2,6 +2,8 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.OrderReply;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -26,7 +28,25 @@ final class AcknowledgeCommand extends StateCommand {
         chooseNodeAt(dir);
         var node = state().running()
                 .orElseThrow(() -> new CommandFailure("no node runs with the state in " + state().dir(), null, Cairn.NOT_RUNNING));
-        new NodeClient(node).order("/acknowledge", WITHIN, OrderReply.newBuilder());
-        print("the node's crashes so far are acknowledged");
+        var client = new NodeClient(node);
+        var outcome = outcome(client.status());
+        client.order("/acknowledge", WITHIN, OrderReply.newBuilder());
+        print("%s", outcome);
+    }
+
+    /// Every machine shows the crashes of all, so the operator may well be on another one than the node that has crashed.
+    static String outcome(NodeStatus before) {
+        var cluster = before.report().getCluster();
+        var others = cluster.getConditionsList().stream().filter(found -> found.getName().equals(Name.NODE_CRASHED.text()))
+                .flatMap(found -> found.getNodesList().stream()).filter(name -> !name.equals(cluster.getNode())).distinct().toList();
+        var done = before.has(Name.NODE_CRASHED) ? "the node's crashes so far are acknowledged" : "this node has no crash to acknowledge";
+        if (others.isEmpty()) {
+            return done;
+        }
+        var rest = "%s; node-crashed remains until you run this command on %s".formatted(done, String.join(" and on ", others));
+        if (!before.has(Name.NODE_CRASHED)) {
+            throw new CommandFailure(rest);
+        }
+        return rest;
     }
 }
