@@ -7,6 +7,7 @@ import dev.cairn.filesystem.names.Orphans;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.crash.CrashWatch;
 import dev.cairn.node.volume.LocalMount;
@@ -35,7 +36,7 @@ public final class BulkNode {
         var config = NodeConfig.load(new StateDirectory(Path.of(args[0])).config());
         var node = new CompletableFuture<Node>();
         Thread.currentThread().setUncaughtExceptionHandler((_, why) -> System.out.println("bulk: " + why));
-        NodeRunner.onSignals(node, new CrashWatch(new StateDirectory(config.state())));
+        NodeRunner.onSignals(node, new CrashWatch(new StateDirectory(config.state()), RunningNodes.of(System.getenv())));
         Thread.ofPlatform().start(() -> System.exit(NodeRunner.run(config, System.getenv(), node::complete)));
         var registered = LocalMount.class.getDeclaredField("registered");
         registered.setAccessible(true);

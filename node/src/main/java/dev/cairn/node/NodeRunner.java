@@ -89,7 +89,7 @@ public final class NodeRunner {
         long pid = ProcessHandle.current().pid();
         var nodes = config.volume() instanceof NodeConfig.Owned ? RunningNodes.of(environment).members() : RunningNodes.of(environment);
         boolean hasStarted = false;
-        try (var _ = lock(state, handover); handover; var crashes = new CrashWatch(state)) {
+        try (var _ = lock(state, handover); handover; var crashes = new CrashWatch(state, RunningNodes.of(environment))) {
             crashes.examineLastRun(handover.isSuccessor());
             prepareLog(state, ownsProcess);
             crashes.begin();

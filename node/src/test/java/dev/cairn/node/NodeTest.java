@@ -8,6 +8,7 @@ import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
 import dev.cairn.node.crash.CrashWatch;
@@ -69,7 +70,7 @@ class NodeTest {
         node = Node.start(new NodeConfig(state.dir(), OptionalInt.of(0), new NodeConfig.Devices(state.metaImage(), state.dataImage()),
                 List.of(new NodeConfig.Mount(mount, false, false)), NodeConfig.Http.DEFAULT, stopWhenUnmounted, 0, NodeConfig.LogLevel.WARN,
                 Optional.empty(), Optional.empty()), state, new MountPoints(state.dir().resolve("mounts")), new Handover(state),
-                new CrashWatch(state), _ -> {});
+                new CrashWatch(state, new RunningNodes(state.dir())), _ -> {});
         assertReady();
     }
 

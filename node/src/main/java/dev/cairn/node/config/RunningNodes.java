@@ -1,5 +1,6 @@
 package dev.cairn.node.config;
 
+import dev.cairn.linux.FileNames;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -9,6 +10,8 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.UUID;
 
 /// The nodes of this user on this machine, so that `umount DIR` finds the one that serves a directory: a directory that
 /// does not outlive the machine's uptime, with one symbolic link to the state directory for each node, named by its pid.
@@ -49,6 +52,16 @@ public record RunningNodes(Path dir) {
             Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
         // In /tmp anybody could have made it first.
         if (!ThisUser.owns(dir)) throw new IOException(dir + " belongs to another user: remove it or set XDG_RUNTIME_DIR");
+    }
+
+    /// Where an idle node keeps the record of its run. Empty if the directory is missing, or is another user's.
+    public Optional<Path> runFile(StateDirectory state) {
+        try {
+            var name = UUID.nameUUIDFromBytes(FileNames.bytes(state.dir().toRealPath())) + ".run";
+            return ThisUser.owns(dir) ? Optional.of(dir.resolve(name)) : Optional.empty();
+        } catch (IOException _) {
+            return Optional.empty();
+        }
     }
 
     public void deregister(long pid) throws IOException {

@@ -1,6 +1,7 @@
 package dev.cairn.node.crash;
 
 import dev.cairn.linux.ProcFiles;
+import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.CrashRecord;
 import dev.cairn.proto.CrashRecord.Cause;
@@ -20,7 +21,7 @@ import org.jspecify.annotations.NullMarked;
 
 /// Examines the state directory of a node that does not run. It changes nothing.
 @NullMarked
-record Autopsy(StateDirectory state, Kernel kernel) {
+record Autopsy(StateDirectory state, RunningNodes nodes, Kernel kernel) {
     private static final int LOG_BYTES_MAX = 64 << 10;
     private static final String STARTED = " ms after the start of the JVM";
     private static final String STOPPED_WHILE_STARTING = "still starting: there is nothing to commit";
@@ -34,7 +35,7 @@ record Autopsy(StateDirectory state, Kernel kernel) {
     /// @param restarts whether the caller is the successor of a restart, whose files then prove nothing
     Optional<CrashRecord> find(boolean restarts) {
         var file = new RunFile(state);
-        var recorded = file.read();
+        var recorded = file.read().map(this::latest);
         if (recorded.isPresent()) {
             return Optional.of(explain(recorded.get(), logFrom(recorded.get().getLogBytes())));
         }
@@ -50,6 +51,11 @@ record Autopsy(StateDirectory state, Kernel kernel) {
         var run = RunRecord.newBuilder().setPid(announcedPid()).setMounted(!traces.getFirst().equals(handover))
                 .setAliveSec(traces.stream().mapToLong(Autopsy::modifiedSec).max().orElseThrow());
         return Optional.of(explain(run.build(), log));
+    }
+
+    private RunRecord latest(RunRecord stored) {
+        return RunFile.inMemory(state, nodes).flatMap(RunFile::read).filter(copy -> stored.getResting() && copy.getPid() == stored.getPid()
+                && copy.getStartedSec() == stored.getStartedSec() && copy.getAliveSec() >= stored.getAliveSec()).orElse(stored);
     }
 
     /// The JVM's last words come first, because the machine may have been rebooted long after them.

@@ -1,5 +1,6 @@
 package dev.cairn.node.crash;
 
+import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.CrashRecord;
 import dev.cairn.text.Bytes;
@@ -14,8 +15,8 @@ public record Crash(CrashRecord record) {
     private static final long LISTED_SEC = 60;
 
     /// For a node that does not run. Empty after a clean stop.
-    public static Optional<Crash> of(StateDirectory state) {
-        return new Autopsy(state, Kernel.running()).find(false).map(Crash::new);
+    public static Optional<Crash> of(StateDirectory state, RunningNodes nodes) {
+        return new Autopsy(state, nodes, Kernel.running()).find(false).map(Crash::new);
     }
 
     /// Follows a subject such as "the node".
@@ -28,7 +29,7 @@ public record Crash(CrashRecord record) {
     }
 
     String when() {
-        return (isRecorded() ? "at about " : "after ") + time(record.getRun().getAliveSec());
+        return (isRecorded() && !record.getRun().getResting() ? "at about " : "after ") + time(record.getRun().getAliveSec());
     }
 
     String cause() {

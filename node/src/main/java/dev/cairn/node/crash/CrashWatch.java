@@ -1,6 +1,7 @@
 package dev.cairn.node.crash;
 
 import dev.cairn.block.Worker;
+import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.host.NodeLog;
 import dev.cairn.node.status.Condition;
@@ -15,6 +16,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.function.Supplier;
 import org.jspecify.annotations.NullMarked;
 import org.slf4j.Logger;
@@ -24,24 +26,36 @@ import org.slf4j.LoggerFactory;
 ///
 /// The record follows the mount's published status on a thread of its own, so no call and no commit waits for it. It may thus be
 /// older than the truth, which only makes the reported loss larger. That a mount exists is durable before the mount serves.
+///
+/// A node that has been idle for a minute goes on in a copy in memory. The record on the disk then says that it is no longer current.
 @NullMarked
 public final class CrashWatch implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(CrashWatch.class);
     private static final String FILE = "crashes.json";
     private static final Duration INTERVAL = Duration.ofSeconds(1);
+    static final Duration RESTS_AFTER = Duration.ofMinutes(1);
+
+    /// What the disk has to hear of, unlike the mere passing of time.
+    private record Activity(OptionalLong lastCommitNanos, boolean isMounted, long oomKills) {}
 
     private final StateDirectory state;
+    private final RunningNodes nodes;
     private final RunFile file;
-    private final Worker heartbeat = new Worker("run-record", INTERVAL, this::beat);
+    private final Worker heartbeat = new Worker("run-record", INTERVAL, () -> beat(System.nanoTime()));
     private final RunRecord.Builder run = RunRecord.newBuilder();
     private volatile Crashes crashes = Crashes.NONE;
     private Supplier<Optional<Durability>> mount = Optional::empty;
     private long durableNanos = System.nanoTime();
+    private OptionalLong lastCommitNanos = OptionalLong.empty();
+    private Activity activity = new Activity(lastCommitNanos, false, 0);
+    private long activeNanos;
+    private boolean isResting;
     private volatile boolean isMounted;
     private boolean isRunning;
 
-    public CrashWatch(StateDirectory state) {
+    public CrashWatch(StateDirectory state, RunningNodes nodes) {
         this.state = state;
+        this.nodes = nodes;
         file = new RunFile(state);
     }
 
@@ -57,7 +71,7 @@ public final class CrashWatch implements AutoCloseable {
         } catch (IOException e) {
             LOG.warn("cannot read {} ({}); only the log tells of earlier crashes", stored, Reason.of(e));
         }
-        new Autopsy(state, Kernel.running()).find(restarts).ifPresent(crash -> {
+        new Autopsy(state, nodes, Kernel.running()).find(restarts).ifPresent(crash -> {
             LOG.warn("the node {}", new Crash(crash).what());
             crashes = crashes.with(crash, Instant.now());
             try {
@@ -98,33 +112,48 @@ public final class CrashWatch implements AutoCloseable {
         writeDurably();
     }
 
-    private synchronized void beat() throws IOException {
-        write(false);
+    synchronized void beat(long nowNanos) throws IOException {
+        write(false, nowNanos);
     }
 
     private void writeDurably() {
         try {
-            write(true);
+            write(true, System.nanoTime());
         } catch (IOException e) {
             LOG.warn("cannot write {} ({}); the report of a crash would be incomplete", file.path(), Reason.of(e));
         }
     }
 
-    private void write(boolean durably) throws IOException {
+    private void write(boolean durably, long nowNanos) throws IOException {
         if (!isRunning) {
             return;
         }
         var now = Instant.now();
-        long nowNanos = System.nanoTime();
         mount.get().ifPresent(known -> {
-            known.lastCommitNanos().ifPresent(nanos -> run.setCommittedSec(now.minusNanos(nowNanos - nanos).getEpochSecond()));
+            lastCommitNanos = known.lastCommitNanos();
+            lastCommitNanos.ifPresent(nanos -> run.setCommittedSec(now.minusNanos(nowNanos - nanos).getEpochSecond()));
             // A mount with changes names only its last commit, but it may have been seen without changes since.
             if (known.untilNanos().orElse(durableNanos) - durableNanos > 0) {
                 durableNanos = known.untilNanos().orElseThrow();
             }
         });
         run.setDurableSec(now.minusNanos(nowNanos - durableNanos).getEpochSecond()).setMounted(isMounted || !run.getFailedStop().isEmpty());
-        file.write(run.setAliveSec(now.getEpochSecond()).setOomKills(Kernel.countOomKills()).build(), durably);
+        run.setAliveSec(now.getEpochSecond()).setOomKills(Kernel.countOomKills());
+        var current = new Activity(lastCommitNanos, run.getMounted(), run.getOomKills());
+        if (durably || !current.equals(activity)) {
+            activity = current;
+            activeNanos = nowNanos;
+            isResting = false;
+        }
+        if (!isResting) {
+            boolean rests = nowNanos - activeNanos >= RESTS_AFTER.toNanos();
+            file.write(run.clone().setResting(rests).build(), durably);
+            isResting = rests;
+        }
+        var copy = isResting ? RunFile.inMemory(state, nodes) : Optional.<RunFile>empty();
+        if (copy.isPresent()) {
+            copy.get().write(run.build(), false);
+        }
     }
 
     public List<Condition> conditions() {
@@ -144,6 +173,10 @@ public final class CrashWatch implements AutoCloseable {
             if (isRunning && run.getFailedStop().isEmpty()) {
                 state.withdraw();
                 file.delete();
+                var copy = RunFile.inMemory(state, nodes);
+                if (copy.isPresent()) {
+                    copy.get().delete();
+                }
             }
         } catch (IOException e) {
             LOG.warn("cannot delete {} ({}); the next start will take this stop for a crash", file.path(), Reason.of(e));

@@ -1,6 +1,7 @@
 package dev.cairn.node.crash;
 
 import dev.cairn.block.AtomicFile;
+import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.RunRecord;
 import java.io.IOException;
@@ -23,25 +24,30 @@ import org.jspecify.annotations.NullMarked;
 ///
 /// The file is overwritten in place. A rename would make ext4 write the data at once, on the disk that the journal needs.
 @NullMarked
-record RunFile(StateDirectory state) {
+record RunFile(Path path) {
     private static final int HEADER_BYTES = 2 * Integer.BYTES;
 
-    Path path() {
-        return state.dir().resolve("run.state");
+    RunFile(StateDirectory state) {
+        this(state.dir().resolve("run.state"));
+    }
+
+    /// The copy that an idle node writes instead, so that the disk of its state directory can rest. A reboot deletes it.
+    static Optional<RunFile> inMemory(StateDirectory state, RunningNodes nodes) {
+        return nodes.runFile(state).map(RunFile::new);
     }
 
     void write(RunRecord run, boolean durably) throws IOException {
         byte[] bytes = run.toByteArray();
         var contents = ByteBuffer.allocate(HEADER_BYTES + bytes.length).putInt(checksum(ByteBuffer.wrap(bytes))).putInt(bytes.length)
                 .put(bytes).flip();
-        try (var file = FileChannel.open(path(), Set.of(StandardOpenOption.CREATE, StandardOpenOption.WRITE),
+        try (var file = FileChannel.open(path, Set.of(StandardOpenOption.CREATE, StandardOpenOption.WRITE),
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
             while (contents.hasRemaining()) {
                 file.write(contents);
             }
             if (durably) {
                 file.force(true);
-                AtomicFile.sync(state.dir());
+                AtomicFile.sync(path.getParent());
             }
         }
     }
@@ -49,7 +55,7 @@ record RunFile(StateDirectory state) {
     /// Empty when the file is missing or damaged.
     Optional<RunRecord> read() {
         try {
-            var contents = ByteBuffer.wrap(Files.readAllBytes(path()));
+            var contents = ByteBuffer.wrap(Files.readAllBytes(path));
             int length = contents.limit() < HEADER_BYTES ? 0 : contents.getInt(Integer.BYTES);
             return length <= 0 || length > contents.limit() - HEADER_BYTES
                     || checksum(contents.slice(HEADER_BYTES, length)) != contents.getInt(0) ? Optional.empty()
@@ -61,8 +67,8 @@ record RunFile(StateDirectory state) {
 
     /// Durable, because a power loss just after a clean stop is no crash.
     void delete() throws IOException {
-        if (Files.deleteIfExists(path())) {
-            AtomicFile.sync(state.dir());
+        if (Files.deleteIfExists(path)) {
+            AtomicFile.sync(path.getParent());
         }
     }
 

@@ -2,6 +2,7 @@ package dev.cairn.node.crash;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.RunRecord;
 import dev.cairn.transaction.mount.MountStatus.Durability;
@@ -13,6 +14,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -26,14 +28,16 @@ class AutopsyTest {
     private final RunRecord.Builder run = RunRecord.newBuilder().setPid(77).setBootId("first").setStartedSec(NOON - 3600).setAliveSec(NOON)
             .setMounted(true).setCommittedSec(NOON - 9).setDurableSec(NOON - 3).setHeapBytes(1L << 30).setOomKills(4).setOutputKept(true);
     private StateDirectory state;
+    private RunningNodes nodes;
 
     @BeforeEach
-    void makeState(@TempDir Path dir) {
+    void makeState(@TempDir Path dir, @TempDir Path memory) {
         state = new StateDirectory(dir);
+        nodes = new RunningNodes(memory);
     }
 
     private String found(Kernel kernel) {
-        return new Autopsy(state, kernel).find(false).map(crash -> new Crash(crash).what()).orElse("no crash");
+        return new Autopsy(state, nodes, kernel).find(false).map(crash -> new Crash(crash).what()).orElse("no crash");
     }
 
     private String after(String log, Kernel kernel) throws IOException {
@@ -97,22 +101,47 @@ class AutopsyTest {
     @Test
     void a_restart_is_a_crash_only_if_no_successor_has_come() throws IOException {
         state.store("restart.state", "");
-        assertThat(new Autopsy(state, SAME).find(true)).isEmpty();
+        assertThat(new Autopsy(state, nodes, SAME).find(true)).isEmpty();
         assertThat(found(SAME)).contains("crashed", "nothing is lost");
+    }
+
+    @Test
+    void an_idle_node_lets_its_disk_rest_and_its_report_stays_true() throws IOException {
+        var lastCommit = new AtomicReference<>(OptionalLong.empty());
+        var onDisk = new RunFile(state).path();
+        var untouched = FileTime.from(Instant.ofEpochSecond(NOON));
+        try (var watch = new CrashWatch(state, nodes)) {
+            watch.begin();
+            watch.mounting(() -> Optional.of(new Durability(lastCommit.get(), lastCommit.get())));
+            long idleNanos = System.nanoTime() + CrashWatch.RESTS_AFTER.toNanos();
+            watch.beat(idleNanos);
+            Files.setLastModifiedTime(onDisk, untouched);
+            watch.beat(idleNanos + Duration.ofHours(1).toNanos());
+            assertThat(Files.getLastModifiedTime(onDisk)).isEqualTo(untouched);
+            assertThat(found(SAME)).contains("crashed at about", "may be lost");
+            var afterReboot = new Autopsy(state, new RunningNodes(nodes.dir().resolve("gone")), REBOOTED).find(false).orElseThrow();
+            assertThat(new Crash(afterReboot).what()).contains("crashed after", "power loss", "may be lost");
+
+            lastCommit.set(OptionalLong.of(System.nanoTime()));
+            watch.beat(System.nanoTime());
+            assertThat(new RunFile(state).read().orElseThrow().getResting()).isFalse();
+            assertThat(found(REBOOTED)).contains("crashed at about", "last commit was at");
+        }
+        assertThat(nodes.dir()).isEmptyDirectory();
     }
 
     @Test
     void only_a_stop_that_has_committed_leaves_no_record() {
         var anHourAgo = OptionalLong.of(System.nanoTime() - Duration.ofHours(1).toNanos());
-        try (var watch = new CrashWatch(state)) {
+        try (var watch = new CrashWatch(state, nodes)) {
             watch.begin();
             watch.mounting(() -> Optional.of(new Durability(anHourAgo, anHourAgo)));
             var recorded = new RunFile(state).read().orElseThrow();
             assertThat(recorded.getMounted()).isTrue();
             assertThat(recorded.getAliveSec() - recorded.getCommittedSec()).isBetween(3600L, 3700L);
         }
-        assertThat(Crash.of(state)).isEmpty();
-        try (var watch = new CrashWatch(state)) {
+        assertThat(Crash.of(state, nodes)).isEmpty();
+        try (var watch = new CrashWatch(state, nodes)) {
             watch.begin();
             watch.stopFailed("no server answers");
         }

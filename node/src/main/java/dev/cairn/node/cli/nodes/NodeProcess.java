@@ -9,6 +9,7 @@ import dev.cairn.node.cli.Environment;
 import dev.cairn.node.cli.Progress;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.crash.Crash;
 import dev.cairn.node.layout.RescueDevices;
@@ -51,7 +52,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
         state.clearFailure();
         var heap = state.heap(environment.variables());
         var unit = BootUnit.of(state).filter(BootUnit::isEnabled).filter(_ -> BootUnit.obstacle().isEmpty());
-        var crash = Crash.of(state);
+        var crash = lastCrash();
         if (unit.isPresent()) startAs(unit.get(), heap);
         else startHere(heap);
         crash.ifPresent(found -> progress.warn("the node " + found.what()));
@@ -267,7 +268,11 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
         var failure = state.failure();
         if (failure.isPresent()) return advice().complete(failure.get()) + log;
         return "the node ended" + (process == null ? "" : " with " + process.exitValue()) + " before it was usable"
-                + Crash.of(state).map(crash -> "; it " + crash.what() + crash.prevention().map(how -> "; " + how).orElse("")).orElse("") + log;
+                + lastCrash().map(crash -> "; it " + crash.what() + crash.prevention().map(how -> "; " + how).orElse("")).orElse("") + log;
+    }
+
+    private Optional<Crash> lastCrash() {
+        return Crash.of(state, RunningNodes.of(environment.variables()));
     }
 
     /// The launcher knows how a node's JVM is to be started; without it, this JVM's own program is started anew.
