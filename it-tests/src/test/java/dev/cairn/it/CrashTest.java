@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 @Tag("slow")
 class CrashTest {
     private static final Duration LIMIT = Duration.ofMinutes(1);
-    private static final Pattern COMMIT = Pattern.compile("last commit was at (\\S+Z)");
+    private static final Pattern COMMIT = Pattern.compile("last known commit was at (\\S+Z)");
 
     private static TestVolume.Ran status(TestVolume volume) {
         return TestVolume.cairn("status", "--state", volume.state.toString());

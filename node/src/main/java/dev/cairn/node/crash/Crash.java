@@ -55,8 +55,8 @@ public record Crash(CrashRecord record) {
         if (!isRecorded()) {
             return "The time of its last commit is not recorded. The last changes through its mount may be lost, unless they were fsynced";
         }
-        var commit = run.getCommittedSec() != 0 ? "Its last commit was at " + time(run.getCommittedSec())
-                : "It had made no commit since its start at " + time(run.getStartedSec());
+        var commit = run.getCommittedSec() != 0 ? "Its last known commit was at " + time(run.getCommittedSec())
+                : "No commit is known since its start at " + time(run.getStartedSec());
         return "%s. Changes through its mount since %s may be lost, unless they were fsynced".formatted(commit, time(run.getDurableSec()));
     }
 

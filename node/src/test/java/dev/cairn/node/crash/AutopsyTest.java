@@ -49,7 +49,7 @@ class AutopsyTest {
     @Test
     void each_cause_is_named() throws IOException {
         assertThat(after("", SAME)).contains("crashed at about 2027-01-01T12:00:00Z: it was killed by a signal",
-                "last commit was at 2027-01-01T11:59:51Z", "since 2027-01-01T11:59:57Z may be lost");
+                "last known commit was at 2027-01-01T11:59:51Z", "since 2027-01-01T11:59:57Z may be lost");
         assertThat(after("", REBOOTED)).contains("power loss");
         assertThat(after(HEAP, REBOOTED)).contains("heap of 1", "Java heap space");
         assertThat(after("#\n# A fatal error has been detected by the Java Runtime Environment:\n# /tmp/hs_err_pid77.log\n", SAME))
@@ -125,7 +125,7 @@ class AutopsyTest {
             lastCommit.set(OptionalLong.of(System.nanoTime()));
             watch.beat(System.nanoTime());
             assertThat(new RunFile(state).read().orElseThrow().getResting()).isFalse();
-            assertThat(found(REBOOTED)).contains("crashed at about", "last commit was at");
+            assertThat(found(REBOOTED)).contains("crashed at about", "last known commit was at");
         }
         assertThat(nodes.dir()).isEmptyDirectory();
     }
