@@ -85,6 +85,7 @@ class FollowedAdviceTest {
         cairn("umount", dir).orFail();
         var away = Files.move(state, scratch.dir.resolve("away"));
         Scratch.refused(cairn("up", dir), state.toString(), "is not there");
+        Scratch.refused(cairn("status", dir), state.toString(), "is not there");
         var refused = cairn("up", "--state", state, dir);
         Scratch.refused(refused, state.toString(), "is not there");
         assertThat(typed(Advice.commandsIn(refused.err()).getFirst() + " --dry-run").orFail().out()).contains("new, empty volume");

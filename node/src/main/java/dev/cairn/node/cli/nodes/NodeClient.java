@@ -24,6 +24,7 @@ import java.net.SocketTimeoutException;
 import java.net.URI;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -89,7 +90,13 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
 
     /// As [#at], and fails if there is none.
     static StateDirectory stateAt(Environment environment, Path dir) throws IOException {
-        return at(environment, dir).orElseThrow(() -> noNode(dir));
+        var found = at(environment, dir);
+        if (found.isPresent()) return found.get();
+        var mounted = MountTable.read();
+        var missing = MountPoints.of(environment.variables()).find(dir).map(MountPoints.Entry::state)
+                .filter(state -> Files.notExists(state.dir()) && !mounted.cairnAt(dir));
+        throw missing.map(state -> new CommandFailure(("%s is not the mount point of a Cairn volume now: it was last mounted by the node in %s, "
+                + "which is not there; mount its disk or bring that directory back").formatted(dir, state.dir()))).orElseGet(() -> noNode(dir));
     }
 
     /// As [#stateAt], for a node that runs.
