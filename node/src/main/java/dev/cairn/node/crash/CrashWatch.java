@@ -3,6 +3,8 @@ package dev.cairn.node.crash;
 import dev.cairn.block.Worker;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.crash.RecordSchedule.Activity;
+import dev.cairn.node.crash.RecordSchedule.Write;
 import dev.cairn.node.host.NodeLog;
 import dev.cairn.node.status.Condition;
 import dev.cairn.proto.CrashRecords;
@@ -33,23 +35,17 @@ public final class CrashWatch implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(CrashWatch.class);
     private static final String FILE = "crashes.json";
     private static final Duration INTERVAL = Duration.ofSeconds(1);
-    static final Duration RESTS_AFTER = Duration.ofMinutes(1);
-
-    /// What the disk has to hear of, unlike the mere passing of time.
-    private record Activity(OptionalLong lastCommitNanos, boolean isMounted, long oomKills) {}
 
     private final StateDirectory state;
     private final RunningNodes nodes;
     private final RunFile file;
+    private final RecordSchedule schedule = new RecordSchedule();
     private final Worker heartbeat = new Worker("run-record", INTERVAL, () -> beat(System.nanoTime()));
     private final RunRecord.Builder run = RunRecord.newBuilder();
     private volatile Crashes crashes = Crashes.NONE;
     private Supplier<Optional<Durability>> mount = Optional::empty;
     private long durableNanos = System.nanoTime();
     private OptionalLong lastCommitNanos = OptionalLong.empty();
-    private Activity activity = new Activity(lastCommitNanos, false, 0);
-    private long activeNanos;
-    private boolean isResting;
     private volatile boolean isMounted;
     private boolean isRunning;
 
@@ -139,18 +135,11 @@ public final class CrashWatch implements AutoCloseable {
         });
         run.setDurableSec(now.minusNanos(nowNanos - durableNanos).getEpochSecond()).setMounted(isMounted || !run.getFailedStop().isEmpty());
         run.setAliveSec(now.getEpochSecond()).setOomKills(Kernel.countOomKills());
-        var current = new Activity(lastCommitNanos, run.getMounted(), run.getOomKills());
-        if (durably || !current.equals(activity)) {
-            activity = current;
-            activeNanos = nowNanos;
-            isResting = false;
+        var write = schedule.next(new Activity(lastCommitNanos, run.getMounted(), run.getOomKills()), durably, nowNanos);
+        if (write != Write.IN_MEMORY) {
+            file.write(run.clone().setResting(write == Write.RESTING).build(), write != Write.CACHED);
         }
-        if (!isResting) {
-            boolean rests = nowNanos - activeNanos >= RESTS_AFTER.toNanos();
-            file.write(run.clone().setResting(rests).build(), durably);
-            isResting = rests;
-        }
-        var copy = isResting ? RunFile.inMemory(state, nodes) : Optional.<RunFile>empty();
+        var copy = write == Write.RESTING || write == Write.IN_MEMORY ? RunFile.inMemory(state, nodes) : Optional.<RunFile>empty();
         if (copy.isPresent()) {
             copy.get().write(run.build(), false);
         }

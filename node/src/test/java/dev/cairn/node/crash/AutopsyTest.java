@@ -113,7 +113,7 @@ class AutopsyTest {
         try (var watch = new CrashWatch(state, nodes)) {
             watch.begin();
             watch.mounting(() -> Optional.of(new Durability(lastCommit.get(), lastCommit.get())));
-            long idleNanos = System.nanoTime() + CrashWatch.RESTS_AFTER.toNanos();
+            long idleNanos = System.nanoTime() + RecordSchedule.RESTS_AFTER.toNanos();
             watch.beat(idleNanos);
             Files.setLastModifiedTime(onDisk, untouched);
             watch.beat(idleNanos + Duration.ofHours(1).toNanos());
