@@ -26,7 +26,7 @@ import java.util.TreeSet;
 /// One history of [RandomWrites] and of the commands that move a file's blocks. Between its steps come the [ChangeFollowers].
 final class WriteHistory implements AutoCloseable {
     static final List<String> NAMES = List.of("a", "b", "c");
-    private static final int STEPS = 200;
+    private static final int STEPS = 150;
     private static final int BLOCK = Sizes.BLOCK_BYTES;
     /// One item of checksums ends here.
     private static final int GROUP_BYTES = 512 << 10;

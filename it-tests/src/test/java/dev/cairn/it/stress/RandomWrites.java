@@ -26,6 +26,7 @@ public final class RandomWrites {
     private static final int SECTOR = 512;
     /// Beyond two items of checksums, and so beyond several chunks of a mirror.
     private static final int OFFSET_MAX = 1_100_000;
+    private static final int SEGMENTS = 2;
     private static final int EDGES_MAX = 12;
     private static final List<Integer> ALLOCATE_MODES =
             List.of(0, KEEP_SIZE, PUNCH_HOLE | KEEP_SIZE, PUNCH_HOLE | KEEP_SIZE, ZERO_RANGE, ZERO_RANGE | KEEP_SIZE);
@@ -35,6 +36,7 @@ public final class RandomWrites {
     private final List<Integer> landmarks;
     /// By file, where the latest calls began and ended.
     private final Map<String, List<Integer>> edges = new HashMap<>();
+    private final Map<String, List<Integer>> segmentEnds = new HashMap<>();
 
     public sealed interface Call {
         void makeIn(Path dir);
@@ -131,7 +133,10 @@ public final class RandomWrites {
         int size = size(name);
         int offset = offset(name);
         int length = length(name, offset);
-        int dice = random.nextInt(20);
+        int dice = random.nextInt(26);
+        if (dice >= 20) {
+            return continueSegment(name);
+        }
         if (dice < 2) {
             int first = offset / SECTOR * SECTOR;
             return write(name, random.nextBoolean() ? O_DIRECT : 0, first, SECTOR * (random.nextBoolean() ? 1 : random.nextInt(1, 20)));
@@ -156,6 +161,18 @@ public final class RandomWrites {
             int copied = Math.min(length, size(other) - sourceOffset);
             remember(name, offset, offset + copied);
             return new Copy(other, sourceOffset, name, offset, copied);
+        }
+        return write(name, 0, offset, length);
+    }
+
+    /// As a download in several segments does it. A new segment begins behind a hole.
+    private Call continueSegment(String name) {
+        var ends = segmentEnds.computeIfAbsent(name, _ -> new ArrayList<>());
+        ends.removeIf(end -> end > size(name));
+        int offset = ends.size() < SEGMENTS ? size(name) + random.nextInt(2 * BLOCK, 10 * BLOCK) : ends.remove(random.nextInt(SEGMENTS));
+        int length = random.nextInt(1, 2 * BLOCK);
+        if (random.nextInt(8) > 0) {
+            ends.add(offset + length);
         }
         return write(name, 0, offset, length);
     }
