@@ -148,6 +148,25 @@ class SmokeTest {
         }
     }
 
+    /// The mirror's volume is in this JVM, which saves the start of a node.
+    @Test
+    @Order(7)
+    void a_mirror_gets_a_download_that_was_half_done_at_its_last_pull() throws Exception {
+        assumeTrue(ThisUser.isRoot(), "mirrors are root's");
+        Path served = Files.createDirectory(mount.resolve("served"));
+        try (var sites = new TwoSites(scratch.folder("sites"));
+                var download = FileChannel.open(served.resolve("download"), StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE)) {
+            sites.served = served;
+            Path mirror = sites.target.resolve("copy");
+            download.write(ByteBuffer.wrap(noise(8), 0, 10_000), 0);
+            download.write(ByteBuffer.wrap(noise(8), 200_000, 100_000), 200_000);
+            sites.overSsh("mirror", "pull", "host:" + served, mirror).orFail();
+            download.write(ByteBuffer.wrap(noise(8), 10_000, 190_000), 10_000);
+            sites.overSsh("mirror", "pull", "host:" + served, mirror).orFail();
+            assertThat(mirror.resolve("download")).hasBinaryContent(noise(8));
+        }
+    }
+
     private Path state() {
         return scratch.dir.resolve("state");
     }
