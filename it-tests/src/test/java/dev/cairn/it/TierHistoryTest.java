@@ -2,14 +2,18 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.it.stress.RandomWrites;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.ObjectStore;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeSet;
@@ -38,6 +42,7 @@ class TierHistoryTest {
     private final MemoryBucket bucket = new MemoryBucket();
     private final List<TieredVolume> living = new ArrayList<>();
     private final List<String> history = new ArrayList<>();
+    private final Map<TieredVolume, RandomWrites> writers = new HashMap<>();
     private SplittableRandom random;
     /// An agent's step is open to interference.
     private boolean exposed;
@@ -115,9 +120,7 @@ class TierHistoryTest {
         var name = "f" + random.nextInt(6);
         int dice = random.nextInt(20);
         if (dice < 9) {
-            var script = volume.names().contains(name) ? change(name) : rewrite(name);
-            history.add(volume.agent.id() + ": " + script);
-            volume.change(script);
+            change(volume, name);
             return;
         }
         history.add(volume.agent.id() + ": step " + dice);
@@ -140,21 +143,24 @@ class TierHistoryTest {
         return "noise %d %d > %s".formatted(size(), random.nextInt(1000), name);
     }
 
-    private String change(String name) {
-        int unit = random.nextBoolean() ? 4096 : 1;
-        // Some writes lie around the end of the first part.
-        int offset = (size() + (random.nextInt(8) == 0 ? 8_350_000 : 0)) / unit * unit;
-        int bytes = Math.ceilDiv(size(), unit) * unit;
-        return switch (random.nextInt(10)) {
+    private void change(TieredVolume volume, String name) throws IOException {
+        var names = volume.names();
+        if (names.contains(name) && random.nextInt(10) < 6) {
+            // Some writes lie around the end of the first part.
+            var writes = writers.computeIfAbsent(volume, _ -> new RandomWrites(random, volume.plain, ObjectStore.PART_BYTES));
+            var call = writes.next(name, names.get(random.nextInt(names.size())));
+            history.add(volume.agent.id() + ": " + call);
+            writes.make(call, volume.mount);
+            return;
+        }
+        var script = switch (names.contains(name) ? random.nextInt(4) : 0) {
             case 0 -> rewrite(name);
             case 1 -> "rm " + name;
-            case 2 -> "truncate -s %d %s".formatted(offset, name);
-            case 3 -> "fallocate -p -o %d -l %d %s".formatted(offset, bytes, name);
-            case 4 -> "mv %s moved; mv moved f%d".formatted(name, random.nextInt(6));
-            case 5 -> "[ . -ef ../plain ] || get %1$s | cmp - ../plain/%1$s".formatted(name);
-            default -> "noise %d %d | dd of=%s bs=2M iflag=fullblock oflag=seek_bytes seek=%d conv=notrunc status=none"
-                    .formatted(bytes, random.nextInt(1000), name, offset);
+            case 2 -> "mv %s moved; mv moved f%d".formatted(name, random.nextInt(6));
+            default -> "[ . -ef ../plain ] || get %1$s | cmp - ../plain/%1$s".formatted(name);
         };
+        history.add(volume.agent.id() + ": " + script);
+        volume.change(script);
     }
 
     /// An object is missing while agents work, and the operator puts it back.
