@@ -118,7 +118,7 @@ public final class Attributes {
         var limited = inode == null ? null : tx.limited(new Total(Kind.PROJECT, inode.project));
         if (limited == null || limited.getLimits().getHardBlocks() == 0) return space;
         long total = limited.getLimits().getHardBlocks(), used = limited.getCounts(Total.ONLINE) + limited.getCounts(Total.OFFLINE);
-        return space.toBuilder().setData(space.getData().toBuilder().setTotal(total).setUsed(used)
+        return space.toBuilder().clearReturning().setData(space.getData().toBuilder().setTotal(total).setUsed(used)
                 .setFree(Math.min(space.getData().getFree(), Math.max(0, total - used)))).build();
     }
 

@@ -8,7 +8,6 @@ import dev.cairn.node.admin.AdminHttp;
 import dev.cairn.node.admin.CopyOrders;
 import dev.cairn.node.admin.ManagedNode;
 import dev.cairn.node.cluster.CopiesView;
-import dev.cairn.node.cluster.Headroom;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
@@ -357,10 +356,7 @@ final class Node implements ManagedNode, AutoCloseable {
         rebinder.map(Rebinder::conditions).ifPresent(conditions::addAll);
         notifier.flatMap(Notifier::condition).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
-                .ifPresent(copies -> {
-                    conditions.replaceAll(found -> Headroom.withBorrowedSpace(found, copies.report()));
-                    conditions.addAll(copies.conditions());
-                });
+                .ifPresent(copies -> conditions.addAll(copies.conditions()));
         Optional.ofNullable(cluster).flatMap(ClusterWatch::scrubOverdue).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copiesOverdue).ifPresent(conditions::add);
         Optional.ofNullable(cluster).map(ClusterWatch::tierConditions).ifPresent(conditions::addAll);

@@ -153,8 +153,8 @@ public final class MountedVolume implements Volume {
 
     @Override
     public Space space() throws IOException {
-        var space = Files.getFileStore(root);
-        return new Space(space.getTotalSpace(), space.getUnallocatedSpace(), space.getUsableSpace());
+        var asked = AdminRequest.newBuilder().setStatVolume(StatVolume.newBuilder().setWithoutSeq(true));
+        return Space.of(get(asked).getStatVolume().getSpace());
     }
 
     @Override

@@ -9,6 +9,7 @@ import dev.cairn.proto.ListChangesReply;
 import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
+import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.TakeWaits;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.WaitsTaken;
@@ -35,7 +36,29 @@ public interface Volume extends AutoCloseable {
     record Name(long dir, String path) {}
 
     /// Of the data device. While metadata is full no bytes are usable, however many are free.
-    record Space(long totalBytes, long freeBytes, long usableBytes) {}
+    ///
+    /// @param returningBytes that draining, a conversion and other mounts hold, and will give back by themselves
+    /// @param drainingBytes the part of those that is among the `snapshotBytes`, which only snapshots have
+    record Space(long totalBytes, long freeBytes, long usableBytes, long returningBytes, long drainingBytes, long snapshotBytes) {
+        public Space(long totalBytes, long freeBytes, long usableBytes) {
+            this(totalBytes, freeBytes, usableBytes, 0, 0, 0);
+        }
+
+        public static Space of(SpaceReport report) {
+            var data = report.getData();
+            long block = data.getBlockBytes();
+            long drainingBytes = report.getReturning().getDrainingBytes();
+            long freeBytes = data.getFree() * block;
+            return new Space(data.getTotal() * block, freeBytes, report.getMetadata().getFree() == 0 ? 0 : freeBytes,
+                    data.getHeld() * block + drainingBytes + report.getReturning().getConversionBytes(),
+                    drainingBytes, data.getSnapshots() * block);
+        }
+
+        /// What counts towards `release.keep-free`.
+        public long expectedFreeBytes() {
+            return freeBytes + returningBytes;
+        }
+    }
 
     interface Visitor<T> {
         /// Returns false to end the walk.

@@ -31,14 +31,6 @@ public final class Headroom {
                 : "add a device, or delete files or snapshots, and then ") + Name.REBUILD_ROOM_LOW.action));
     }
 
-    /// Adds to `data-low` the background work that will give space back.
-    public static Condition withBorrowedSpace(Condition found, CopiesReport report) {
-        var borrower = report.hasUnconvertedBytes() && report.getConversionWait() == CopiesReport.ConversionWait.FOR_NOTHING
-                ? Optional.of("; the conversion has borrowed up to half of the free space until its round ends")
-                : obstacle(List.of(), report.getAwaitedSnapshot()).map("; compaction "::concat);
-        return found.name() != Name.DATA_LOW ? found : new Condition(found.name(), found.what() + borrower.orElse(""), found.action());
-    }
-
     /// How snapshots hold compaction up, as the rest of a sentence about it.
     public static Optional<String> obstacle(List<String> blockingSnapshots, String awaitedSnapshot) {
         int count = blockingSnapshots.size();

@@ -6,6 +6,7 @@ import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.ReturningText;
 import dev.cairn.node.volume.LocalMount;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.AgentReport;
@@ -30,6 +31,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /// Looks at the slots, the server, the mount and the devices of an open volume for `status`. It changes nothing.
@@ -162,6 +164,7 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         found.addAll(ofNumbers(server.space()));
         if (server.dataLow()) {
             found.add(new Condition(Name.DATA_LOW, "the data device is full" + heldBySnapshots(server.space().getData())
+                    + ReturningText.clauses(server.space()).stream().map("; "::concat).collect(Collectors.joining())
                     + (server.dataComes() ? "; a tier agent is freeing blocks, and writers wait for them" : "")));
         }
         if (!server.exceeded().isEmpty()) {

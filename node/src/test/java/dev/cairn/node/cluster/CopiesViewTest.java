@@ -42,13 +42,6 @@ class CopiesViewTest {
     }
 
     @Test
-    void a_full_volume_names_the_conversion_that_has_borrowed_its_space() {
-        var full = new Condition(Name.DATA_LOW, "full");
-        assertThat(Headroom.withBorrowedSpace(full, report("a").build())).isEqualTo(full);
-        assertThat(Headroom.withBorrowedSpace(full, report("a").setUnconvertedBytes(1).build()).what()).contains("conversion has borrowed");
-    }
-
-    @Test
     void a_start_explains_only_the_disks_of_the_starting_node() {
         var report = report("a", "b");
         assertThat(view(report, 3, 3).lacksOnlyDisksOf("a")).isFalse();

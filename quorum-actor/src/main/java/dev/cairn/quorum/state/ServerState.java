@@ -55,6 +55,8 @@ public final class ServerState {
     private SnapshotTable snapshots;
     private final ChunkMap chunks = new ChunkMap();
     private RunTable runs = new RunTable();
+    /// No event changes it, and no checkpoint has it.
+    public final BorrowedSpace borrowed = new BorrowedSpace();
     private final TreeMap<Long, MountRecord> mounts = new TreeMap<>(Long::compareUnsigned);
     private final TreeMap<Long, MountRecord> writers = new TreeMap<>(Long::compareUnsigned);
     private ClientKeyTable clientKeys = new ClientKeyTable(ClientKeys.getDefaultInstance());
@@ -362,7 +364,7 @@ public final class ServerState {
     }
 
     public SpaceReport report() {
-        return pools.report(mountCount(), totals.inodes()).toBuilder().setInodeNumbers(nextInodeGroup * Tx.GROUP_INODES)
+        return borrowed.addTo(pools.report(mountCount(), totals.inodes()).toBuilder()).setInodeNumbers(nextInodeGroup * Tx.GROUP_INODES)
                 .setSnapshotNumbers(snapshots.lastNr()).setChunkMapEntries(chunks().chunkCount()).build();
     }
 

@@ -1,7 +1,10 @@
 package dev.cairn.replication.planner;
 
+import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
 import dev.cairn.replication.map.Chunk;
+import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.planner.Room.Domain;
 import java.util.ArrayDeque;
@@ -12,6 +15,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.Predicate;
 import java.util.function.ToLongFunction;
@@ -68,6 +72,30 @@ public final class Conversion {
             roomBytes += convertedBytes * (1 - growth);
         }
         return rounds;
+    }
+
+    /// The sizes of the data space if the present round ended now and no other one began, and at the conversion's end.
+    public record Sizes(long afterRoundBytes, long finalBytes) {}
+
+    /// Empty when no conversion is under way.
+    public static Optional<Sizes> sizes(ChunkMap map, SpacePools pools, long nowSeconds) {
+        var spread = new Spread(map.devices(), map.policy(), nowSeconds);
+        var layout = spread.layout(Role.DATA);
+        var mixed = map.chunks(Role.DATA, new Extent(0, pools.end(Role.DATA))).stream()
+                .filter(chunk -> chunk.hasOtherCodeThan(layout.k())).toList();
+        if (mixed.isEmpty() || spread.usable().isEmpty()) {
+            return Optional.empty();
+        }
+        long finalBytes = Placement.dataCapacityBytes(pools, spread);
+        long sizeBytes = finalBytes;
+        for (var chunk : mixed) {
+            if (chunk.copies().stream().noneMatch(copy -> copy.k() == layout.k())) {
+                // A later round converts this chunk. Until then it takes the room of so many bytes in the new code.
+                sizeBytes += chunk.bytes() - Room.units(chunk, chunk.staying()) * Room.UNIT_BYTES * layout.k() / layout.copies();
+            }
+        }
+        long limitBytes = RebuildRoom.dataLimitBytes(map.devices(), map.policy(), pools).orElse(Long.MAX_VALUE);
+        return Optional.of(new Sizes(Math.min(sizeBytes, limitBytes), Math.min(finalBytes, limitBytes)));
     }
 
     /// The part of this room that the new code can fill as it is.

@@ -39,7 +39,7 @@ public final class HeldFiles {
         if (snapshots.getSnapshotsCount() == 0) {
             return List.of();
         }
-        var rotation = SnapshotRotation.read(volume.state(tier.name()), snapshots, nowSeconds);
+        var rotation = SnapshotRotation.read(volume.state(tier.name()), snapshots, volume.space(), nowSeconds);
         long usedBefore = rotation.releasesByAge(ReleaseRules.hasRoom(policy, volume.space(), 0)) ? -1 : policy.usedBefore(nowSeconds);
         var found = new HeldFiles();
         volume.listed(tier, XattrPosition.getDefaultInstance(), row -> {

@@ -25,13 +25,15 @@ final class ReleaseRules {
     private ReleaseRules() {}
 
     /// It goes by the free bytes and not the usable ones: those are 0 while metadata is full, which no release mends.
+    /// Writers that wait for `freeBytesMin` cannot wait for the space that will return.
     static long wantedBytes(Policy.Releasing policy, Volume.Space space, long freeBytesMin) {
-        return Math.max(policy.wanted(space.totalBytes(), space.freeBytes()), freeBytesMin - space.freeBytes());
+        return Math.max(policy.wanted(space.totalBytes(), space.expectedFreeBytes()), freeBytesMin - space.freeBytes());
     }
 
     /// Whether the volume is far enough from full to wait for the end of a snapshot, and to read released files back.
     static boolean hasRoom(Policy.Releasing policy, Volume.Space space, long freeBytesMin) {
-        return freeBytesMin == 0 && space.freeBytes() >= space.totalBytes() / 200 * Math.min(policy.keepFreePercent(), USUAL_FREE_PERCENT);
+        return freeBytesMin == 0
+                && space.expectedFreeBytes() >= space.totalBytes() / 200 * Math.min(policy.keepFreePercent(), USUAL_FREE_PERCENT);
     }
 
     /// A write enters the index with its new copy. The ctime does not count, because a link or a rename uses no contents.

@@ -111,7 +111,7 @@ public final class Releaser {
                 volume.deleteTemporarySnapshots(_ -> true);
                 snapshots = volume.snapshots();
             }
-            rotation = SnapshotRotation.read(context.state(), snapshots, context.nowSeconds());
+            rotation = SnapshotRotation.read(context.state(), snapshots, volume.space(), context.nowSeconds());
             try {
                 volume.listed(tier, hold.resumeAfter(snapshots, !rotation.releasesByAge(hasRoom), nowNanos()), this::visit);
             } finally {

@@ -6,6 +6,7 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.text.Json;
 import dev.cairn.tier.TierState;
+import dev.cairn.tier.Volume;
 import dev.cairn.transaction.SnapshotKind;
 import java.io.IOException;
 import java.util.List;
@@ -28,20 +29,23 @@ final class SnapshotRotation {
     private final List<SnapshotInfo> snapshots;
     private final List<SnapshotInfo> goingSoon;
     private final boolean rotates;
+    /// Earlier rounds' releases that lie in draining chunks, and so count as returning space already.
+    private final long drainingBytes;
     private final TreeMap<Integer, DeferredFree> deferredByNewest = new TreeMap<>();
 
-    private SnapshotRotation(RotationState before, SnapshotList list, long nowSeconds) {
+    private SnapshotRotation(RotationState before, SnapshotList list, Volume.Space space, long nowSeconds) {
         this.before = before;
         snapshots = list.getSnapshotsList();
         goingSoon = snapshots.stream().filter(one -> SnapshotKind.goesSoon(one, list, nowSeconds)).toList();
         rotates = snapshots.stream().anyMatch(one -> SnapshotKind.rotates(one, list, nowSeconds));
         before.getDeferredList().forEach(deferred -> defer(holders(deferred), deferred.getBytes()));
+        drainingBytes = Math.clamp(releasedBytes() + space.drainingBytes() - space.snapshotBytes(), 0, space.drainingBytes());
     }
 
-    static SnapshotRotation read(TierState state, SnapshotList list, long nowSeconds) throws IOException {
+    static SnapshotRotation read(TierState state, SnapshotList list, Volume.Space space, long nowSeconds) throws IOException {
         var line = state.line(FILE);
         var before = line.isEmpty() ? RotationState.newBuilder() : Json.read(line, RotationState.newBuilder());
-        return new SnapshotRotation(before.build(), list, nowSeconds);
+        return new SnapshotRotation(before.build(), list, space, nowSeconds);
     }
 
     /// Only the agent that holds the lock for releasing may write.
@@ -77,6 +81,10 @@ final class SnapshotRotation {
     }
 
     long deferredBytes() {
+        return releasedBytes() - drainingBytes;
+    }
+
+    private long releasedBytes() {
         return deferredByNewest.values().stream().mapToLong(DeferredFree::getBytes).sum();
     }
 

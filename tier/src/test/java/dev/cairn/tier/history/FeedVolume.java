@@ -27,9 +27,11 @@ import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.proto.Note;
+import dev.cairn.proto.ReturningSpace;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
+import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.WalkInodesReply;
 import dev.cairn.proto.WriteNotes;
 import dev.cairn.proto.XattrPosition;
@@ -74,6 +76,9 @@ final class FeedVolume extends ModelVolume {
     /// Runs when an agent has made a snapshot.
     Consumer<SnapshotInfo> snapshotMade = _ -> {};
     long freePercent = 100;
+    long heldPercent;
+    long snapshotsPercent = 100;
+    ReturningSpace returning = ReturningSpace.getDefaultInstance();
     SnapshotSchedule schedule = SnapshotSchedule.getDefaultInstance();
 
     private final MemoryVolume memory;
@@ -188,7 +193,9 @@ final class FeedVolume extends ModelVolume {
 
     @Override
     public Space space() {
-        return new Space(100L * BLOCK, freePercent * BLOCK, freePercent * BLOCK);
+        var data = dev.cairn.proto.Space.newBuilder().setBlockBytes(BLOCK).setTotal(100).setFree(freePercent).setHeld(heldPercent)
+                .setSnapshots(snapshotsPercent);
+        return Space.of(SpaceReport.newBuilder().setData(data).setMetadata(data.clone().setFree(1)).setReturning(returning).build());
     }
 
     @Override

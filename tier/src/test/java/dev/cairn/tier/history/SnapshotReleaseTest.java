@@ -2,6 +2,7 @@ package dev.cairn.tier.history;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.proto.ReturningSpace;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.tier.AgentStatus;
 import dev.cairn.tier.Policy;
@@ -25,6 +26,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /// Releases beside snapshots, on a device of 100 blocks. Each file has one block.
 class SnapshotReleaseTest {
+    private static final long BLOCK = 4096;
     private static final Tier TIER = new Tier("cold", 255);
 
     private Instant now = Instant.ofEpochSecond(1_800_000_000);
@@ -126,6 +128,28 @@ class SnapshotReleaseTest {
         assertThat(volume.freePercent).isEqualTo(10);
         assertThat(status()).isEmpty();
         assertThat(trouble).isNull();
+    }
+
+    @Test
+    void no_file_is_released_for_space_that_will_return() throws IOException {
+        begin("", 98);
+        volume.heldPercent = 2;
+        volume.returning = ReturningSpace.newBuilder().setDrainingBytes(3 * BLOCK).setConversionBytes(3 * BLOCK).build();
+        assertThat(passDays(2)).isZero();
+        assertThat(trouble).isNull();
+        volume.heldPercent = 0;
+        assertThat(passDays(1)).isEqualTo(2);
+    }
+
+    @Test
+    void released_blocks_in_a_draining_chunk_count_once() throws IOException {
+        begin("", 93);
+        volume.createSnapshot(SnapshotKind.mirrorBaseName("far", 1));
+        assertThat(passDays(2)).isEqualTo(3);
+        volume.snapshotsPercent = 3;
+        volume.returning = ReturningSpace.newBuilder().setDrainingBytes(3 * BLOCK).build();
+        write("new", 2);
+        assertThat(passDays(2)).isEqualTo(5);
     }
 
     @Test

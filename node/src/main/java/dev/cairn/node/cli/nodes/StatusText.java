@@ -4,6 +4,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.cluster.ClusterView;
 import dev.cairn.node.status.NodeStatus;
+import dev.cairn.node.status.ReturningText;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterReport;
@@ -154,6 +155,7 @@ final class StatusText {
         if (status.hasSpace()) {
             add("metadata", space(status.getSpace().getMetadata()));
             add("data", space(status.getSpace().getData()));
+            ReturningText.clauses(status.getSpace()).forEach(clause -> add("returning", clause));
         }
         long waits = status.getVolumeMountsList().stream().mapToLong(MountsSeen.Mount::getContentsWaits).sum();
         long longest = status.getVolumeMountsList().stream().mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);

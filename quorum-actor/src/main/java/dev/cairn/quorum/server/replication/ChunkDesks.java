@@ -50,6 +50,7 @@ public final class ChunkDesks {
         maps.startTerm(draft);
         copies.startTerm(nowNanos);
         placement.limitSize(draft);
+        placement.noteConversion();
     }
 
     public void tick(DecisionDraft draft, long nowNanos) {

@@ -159,6 +159,7 @@ final class CompactionDesk {
         withheld.withhold(withheld.hasRound() ? occupancy.freeChunks() : occupancy.neededFreeChunks(), plan.draining(),
                 withheld.hasRound() ? plan.rebuildGaps() : List.of());
         nameSnapshots(withheld.hasRound() && plan.besideSnapshots());
+        noteDraining();
         leftBytes = takenAtStart.keySet().stream().mapToLong(this::takenBlocks).sum() * Role.DATA.blockBytes();
         return true;
     }
@@ -170,6 +171,23 @@ final class CompactionDesk {
         awaitedSnapshot = IntStream.iterate(all.size() - 1, index -> index >= 0, index -> index - 1)
                 .filter(index -> movesBesideThem || plan.draining().stream().anyMatch(range -> blocks.isLastToKeep(index, range)))
                 .mapToObj(index -> all.get(index).getName()).findFirst().orElse("");
+    }
+
+    /// Newer snapshots than the awaited one have the moved blocks in their new places.
+    private void noteDraining() {
+        var awaited = state.snapshots().named(awaitedSnapshot);
+        if (awaited.isEmpty()) {
+            state.borrowed.noteNoDraining();
+            return;
+        }
+        var all = state.snapshots().list();
+        long now = unixSeconds.getAsLong();
+        long untilSeconds = all.getSnapshotsList().stream()
+                .filter(one -> one.getNr() <= awaited.get().getNr() && SnapshotKind.goesSoon(one, all, now))
+                .mapToLong(one -> SnapshotKind.goneBySeconds(one, all, now).orElseThrow()).max().orElse(now);
+        var kept = state.pools().dataSnapshots().kept();
+        long drainingBlocks = plan.draining().stream().mapToLong(range -> kept.blocksWithin(range.start(), range.end())).sum();
+        state.borrowed.noteDraining(kept.blocks() - drainingBlocks, untilSeconds);
     }
 
     /// Those of live files or in a share. An emptied range may have given up its place already.

@@ -7,6 +7,7 @@ import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.map.Removal;
+import dev.cairn.replication.planner.Conversion;
 import dev.cairn.replication.planner.Placement;
 import dev.cairn.replication.planner.PlanningPass;
 import dev.cairn.replication.planner.RebuildRoom;
@@ -132,8 +133,19 @@ public final class PlacementDesk {
         if (!pass.isUnderWay()) {
             conclude(draft, step);
         }
-        if (!step.isEmpty()) {
+        if (step.isEmpty()) {
+            noteConversion();
+        } else {
             carryOut(draft, step);
+        }
+    }
+
+    void noteConversion() {
+        var map = maps.map();
+        if (map.hasOwnedDevices()) {
+            Conversion.sizes(map, state.pools(), unixSeconds.getAsLong()).ifPresentOrElse(
+                    sizes -> state.borrowed.noteConversion(sizes.afterRoundBytes(), sizes.finalBytes()),
+                    () -> state.borrowed.noteNoConversion(state.pools().policy().dataBlocks() * Role.DATA.blockBytes()));
         }
     }
 
@@ -162,6 +174,7 @@ public final class PlacementDesk {
                     ServerEvent.VolumeGrown.newBuilder().setMetadataBlocks(step.metadataEnd()).setDataBlocks(step.dataEnd())));
         }
         maps.change(draft, step.change().toBuilder());
+        noteConversion();
         if (!pools.policy().equals(sizes)) {
             draft.pushGrowth();
         }

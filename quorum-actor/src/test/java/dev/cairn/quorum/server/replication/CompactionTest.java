@@ -17,6 +17,7 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.planner.Spread;
+import dev.cairn.transaction.SnapshotKind;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -203,6 +204,11 @@ class CompactionTest {
         long freeBlocks = pools.grantableDataBlocks();
         settle();
         assertThat(volume.report().getAwaitedSnapshot()).isEqualTo("s3");
+        var returning = volume.state.report().getReturning();
+        // A round empties a little more than the goal needs, and the plan then forgets that rest.
+        assertThat(returning.getDrainingBytes() / SpacePools.DATA_BLOCK_BYTES).isPositive().isBetween(movedBlocks * 9 / 10, movedBlocks);
+        assertThat(returning.getDrainingUntilSeconds()).isBetween(scheduled ? 0 : SnapshotKind.TURN_MAX.toSeconds(),
+                volume.seconds() + SnapshotKind.TURN_MAX.toSeconds());
         for (int hour = 0; hour < 12; hour++) {
             assertThat(pools.grantableDataBlocks()).isGreaterThanOrEqualTo(freeBlocks / 2 - 50L * hour);
             volume.write(50);
@@ -212,6 +218,7 @@ class CompactionTest {
         assertThat(pools.grantableDataBlocks()).isCloseTo(freeBlocks - 600, within(64L));
         assertThat(verdict()).isEqualTo(Verdict.FITS);
         assertThat(volume.report().getAwaitedSnapshot()).isEmpty();
+        assertThat(volume.state.report().hasReturning()).isFalse();
         assertThat(isRebuiltWithout(3)).isTrue();
     }
 

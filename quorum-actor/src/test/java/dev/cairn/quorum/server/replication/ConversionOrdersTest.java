@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
+import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyPolicy;
@@ -47,6 +48,30 @@ class ConversionOrdersTest {
         assertThat(volume.state.pools().dataFree().blocks()).isPositive();
         assertThat(volume.report().hasUnconvertedBytes()).isFalse();
         assertThat(volume.report().getFewestDisks()).isEqualTo(3);
+    }
+
+    @Test
+    void the_space_that_a_conversion_borrows_is_reported_in_the_same_step() {
+        make("aaaaaaa", "2", 0.88);
+        long freeBytes = volume.state.report().getData().getFree() * SpacePools.DATA_BLOCK_BYTES;
+        volume.order(ManageCopies.newBuilder().setPolicy(Code.parse("4+2").applyTo(CopyPolicy.newBuilder())));
+        long borrowedBytesMax = 0;
+        for (int tick = 0; tick < 10 || volume.report().hasUnconvertedBytes(); tick++) {
+            assertThat(tick).isLessThan(2000);
+            volume.tick();
+            var space = volume.state.report();
+            long borrowedBytes = space.getReturning().getConversionBytes();
+            long expectedBytes = space.getData().getFree() * SpacePools.DATA_BLOCK_BYTES + borrowedBytes;
+            assertThat(expectedBytes).isGreaterThan(freeBytes / 100 * 95);
+            if (borrowedBytesMax == 0) {
+                assertThat(expectedBytes).as("the gain of later rounds does not count yet").isLessThan(freeBytes * 3 / 2);
+            }
+            borrowedBytesMax = Math.max(borrowedBytesMax, borrowedBytes);
+            volume.runJobs();
+        }
+        volume.settle();
+        assertThat(borrowedBytesMax).isGreaterThan(freeBytes / 3);
+        assertThat(volume.state.report().hasReturning()).isFalse();
     }
 
     @Test

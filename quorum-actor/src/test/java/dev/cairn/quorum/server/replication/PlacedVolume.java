@@ -110,7 +110,7 @@ public final class PlacedVolume {
         return fork;
     }
 
-    private long seconds() {
+    long seconds() {
         return nowNanos / 1_000_000_000;
     }
 
