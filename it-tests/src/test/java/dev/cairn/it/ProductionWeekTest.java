@@ -15,19 +15,24 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Git and SQLite work on a production site for a week. On the last day the store refuses one database, and then the site burns down.
+/// The programs take all the CPU time that they get, so the test is exclusive.
 @Tag("slow")
-@Tag("cluster")
+@Tag("exclusive")
 class ProductionWeekTest {
     private static final int GOOD_DAYS = 6;
-    /// In the long form the programs never pause, and need the machine for themselves.
-    private static final boolean LONG = System.getProperty("cairn.long") != null;
-    /// The week's snapshots keep all that those programs write, and the metadata grows at the cost of the data.
-    private static final int LONG_FULL_PERCENT = 65;
+    /// The programs never pause, and would fill the usual site on an idle machine: see docs/design/stress-test.md.
+    private static final int FULL_PERCENT = 55;
+    /// The programs run until the week ends, so the test's own time limit is the one that counts.
+    private static final Duration PROGRAMS_MAX = Duration.ofHours(1);
 
     private Path outside;
 
     private String bash(Path cwd, String script) {
-        return TestVolume.run(Duration.ofMinutes(10), Map.of("GIT_CONFIG_GLOBAL", "/dev/null", "OUTSIDE", outside.toString()), "bash",
+        return bash(Duration.ofMinutes(10), cwd, script);
+    }
+
+    private String bash(Duration limit, Path cwd, String script) {
+        return TestVolume.run(limit, Map.of("GIT_CONFIG_GLOBAL", "/dev/null", "OUTSIDE", outside.toString()), "bash",
                 "-ec", "cd \"$0\"\n" + script, cwd.toString()).orFail().out().strip();
     }
 
@@ -37,7 +42,7 @@ class ProductionWeekTest {
 
     @Test
     void whatever_a_point_gives_with_exit_code_0_is_sound() throws IOException {
-        try (var site = LONG ? ProductionSite.startFilledTo(LONG_FULL_PERCENT) : ProductionSite.start()) {
+        try (var site = ProductionSite.startFilledTo(FULL_PERCENT)) {
             outside = site.folder("outside");
             passWeek(site, Files.createDirectory(site.mount().resolve("work")));
             site.destroy();
@@ -69,7 +74,7 @@ class ProductionWeekTest {
 
     private void passWeek(ProductionSite site, Path work) throws IOException {
         bash(work, TierPointsTest.BEGIN);
-        var programs = CompletableFuture.supplyAsync(() -> bash(work, (LONG ? "" : "pause_seconds=1\n") + TierPointsTest.WORK));
+        var programs = CompletableFuture.supplyAsync(() -> bash(PROGRAMS_MAX, work, TierPointsTest.WORK));
         try {
             for (int day = 0; day < GOOD_DAYS; day++) {
                 awaitCommit(site, programs);

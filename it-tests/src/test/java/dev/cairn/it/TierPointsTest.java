@@ -46,19 +46,17 @@ class TierPointsTest {
             """;
     static final String WORK = """
             for mode in wal delete; do
-                python3 -c 'import os, sqlite3, sys, time
+                python3 -c 'import os, sqlite3, sys
             db = sqlite3.connect(sys.argv[1])
             while not os.path.exists(os.environ["OUTSIDE"] + "/stop"):
-                time.sleep(float(sys.argv[2]))
                 with db:
                     db.execute("insert into t values(1, randomblob(200))")
-                    db.execute("update total set n = n + 1")' $mode.db ${pause_seconds-0} & pids+=" $!"
+                    db.execute("update total set n = n + 1")' $mode.db & pids+=" $!"
             done
             for ((i = 0; ; i++)); do
                 echo $i >>repo/notes; git -C repo add .
                 git -C repo -c maintenance.auto=0 -c user.name=x -c user.email=x@example.org commit -qm $i
                 echo >>"$OUTSIDE/commits"; [ ! -e "$OUTSIDE/stop" ] || break
-                sleep ${pause_seconds-0}
             done
             for pid in $pids; do wait $pid; done
             """;
