@@ -37,6 +37,7 @@
             <configuration>
               <skip>false</skip>
               <includes>
+                <include>**/RandomMessages*</include>
                 <include>**/simulated/*</include><include>**/TestPorts*</include><include>**/SimulatedGate*</include>
                 <include>**/ImpatientWorkers*</include><include>**/TestSeeds*</include>
                 <include>dev/cairn/testing/*</include><include>META-INF/services/*</include><include>junit-platform.properties</include>
