@@ -162,8 +162,7 @@ public final class ReaderFilter {
             case PARK -> request.getPark().getStep() != Park.Step.UNRECOGNIZED && request.getPark().getLockedInosCount() <= ENTRIES_MAX;
             case FIND_USERS -> request.getFindUsers().getInosCount() <= ENTRIES_MAX;
             case IN_USE -> request.getInUse().getInosCount() <= ENTRIES_MAX;
-            case LOCK_FILE -> request.getLockFile().getKind() != LockFile.Kind.UNRECOGNIZED
-                    && request.getLockFile().getReturned().getLocksCount() <= ENTRIES_MAX;
+            case LOCK_FILE -> isSound(request.getLockFile());
             case AWAIT_CONTENTS -> isSound(request.getAwaitContents().getWait());
             case FOLLOW_MAP -> request.getFollowMap().getMapPosition() >= 0
                     && (request.getFollowMap().hasMapPosition() || !request.getFollowMap().getWantsMap());
@@ -176,7 +175,19 @@ public final class ReaderFilter {
 
     private static boolean isSound(RegisterMount register) {
         return NODE_ID.matcher(register.getNodeId()).matches() && VERSION.matcher(register.getVersion()).matches() && register.getServed()
-                && register.getHeldList().stream().allMatch(lock -> lock.getMode() == LockMode.LOCK_READ && onlyReads(lock.getKeep()));
+                && register.getHeldList().stream().allMatch(lock -> lock.getMode() == LockMode.LOCK_READ && onlyReads(lock.getKeep()))
+                && register.getFileLocksList().stream().allMatch(ReaderFilter::isSound);
+    }
+
+    private static boolean isSound(LockFile request) {
+        var returned = request.getReturned().getLocksList();
+        return request.getKind() != LockFile.Kind.UNRECOGNIZED && isSound(request.getLock()) && returned.size() <= ENTRIES_MAX
+                && returned.stream().allMatch(ReaderFilter::isSound);
+    }
+
+    /// A range that ends before it begins splits each lock into two that overlap. Each such range could double the server's table.
+    private static boolean isSound(FileLock lock) {
+        return isUpTo(lock.getFirst(), lock.getLast());
     }
 
     private static boolean isSound(ContentsWait wait) {
@@ -231,6 +242,10 @@ public final class ReaderFilter {
             var register = confined.getRegisterMountBuilder();
             register.setNodeId(keyName + NAME_END + register.getNodeId());
             register.getFileLocksBuilderList().forEach(lock -> lock.setRid(request.getRid()));
+        }
+        // The lowest nice is recalled first, and a reader chooses its own.
+        if (request.getAwaitContents().getWait().getNice() < 0) {
+            confined.getAwaitContentsBuilder().getWaitBuilder().clearNice();
         }
         return confined.build();
     }

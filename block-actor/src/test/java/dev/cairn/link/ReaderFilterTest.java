@@ -5,10 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.Message;
 import com.google.protobuf.UnknownFieldSet;
 import dev.cairn.proto.AcquireLock;
+import dev.cairn.proto.AwaitContents;
+import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.HeldLock;
+import dev.cairn.proto.LockDelegation;
+import dev.cairn.proto.LockFile;
 import dev.cairn.proto.LockMode;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.NodeRequest;
@@ -85,6 +89,29 @@ class ReaderFilterTest {
         assertThat(refusal(request().setReleaseLocks(ReleaseLocks.newBuilder()
                 .addLocks(ReleaseLock.newBuilder().setKeep(LockMode.LOCK_WRITE))))).isNotEmpty();
         assertThat(refusal(request().setRegisterMount(mount().addHeld(HeldLock.newBuilder().setMode(LockMode.LOCK_WRITE))))).isNotEmpty();
+    }
+
+    @Test
+    void no_range_of_a_file_lock_ends_before_it_begins() {
+        assertThat(refusals(FileLock.newBuilder().setLast(Long.MAX_VALUE))).containsOnly("");
+        assertThat(refusals(FileLock.newBuilder().setFirst(40).setLast(40))).containsOnly("");
+        assertThat(refusals(FileLock.newBuilder().setFirst(60).setLast(40))).doesNotContain("");
+        assertThat(refusals(FileLock.newBuilder().setLast(-1))).doesNotContain("");
+    }
+
+    /// Of each request that brings a file lock to the server.
+    private static List<String> refusals(FileLock.Builder lock) {
+        return List.of(refusal(request().setLockFile(LockFile.newBuilder().setKind(LockFile.Kind.UNLOCK).setLock(lock))),
+                refusal(request().setLockFile(LockFile.newBuilder().setReturned(LockDelegation.newBuilder().addLocks(lock)))),
+                refusal(request().setRegisterMount(mount().addFileLocks(lock))));
+    }
+
+    @Test
+    void a_recall_of_a_reader_overtakes_no_ordinary_one() {
+        assertThat(IntStream.of(Integer.MIN_VALUE, -1, 0, 19)
+                .mapToObj(nice -> request().setAwaitContents(AwaitContents.newBuilder().setWait(ContentsWait.newBuilder().setNice(nice))))
+                .map(asked -> ReaderFilter.confined(asked.build(), "k").getAwaitContents().getWait().getNice()))
+                .containsExactly(0, 0, 0, 19);
     }
 
     @Test
