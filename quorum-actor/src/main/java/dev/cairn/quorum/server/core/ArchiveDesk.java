@@ -339,9 +339,11 @@ final class ArchiveDesk {
         return new Waits(count, Duration.ofNanos(longest));
     }
 
-    /// The waiters and questions that these mounts have here.
-    int entryCount(LongPredicate rids) {
-        return (int) (waiters.keySet().stream().filter(id -> rids.test(id.rid)).count()
-                + questions.stream().filter(question -> rids.test(question.getRid())).count());
+    int waiterCount(LongPredicate rids) {
+        return (int) waiters.keySet().stream().filter(id -> rids.test(id.rid)).count();
+    }
+
+    int questionCount(LongPredicate rids) {
+        return (int) questions.stream().filter(question -> rids.test(question.getRid())).count();
     }
 }

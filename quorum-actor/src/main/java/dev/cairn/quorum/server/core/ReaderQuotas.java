@@ -21,6 +21,8 @@ final class ReaderQuotas {
     static final int FILE_LOCKS_MAX = 4096;
     static final int FILE_LOCK_WAITS_MAX = 128;
     static final int OTHER_WAITS_MAX = 1024;
+    /// Each request about recalls compares every listing that follows the queue with every waiter, so a listing counts as many waits.
+    static final int WAITS_PER_LISTING = 64;
     private static final int RECOUNT_AFTER = 64;
     private static final int LOCKS_RECOUNT_AFTER = 4096;
     /// A token pays for so many comparisons of two file locks, which take about a fifth of the token's time.
@@ -77,7 +79,8 @@ final class ReaderQuotas {
             case LOCK_FILE -> judge(request.getLockFile(), counted(rid, 1 + request.getLockFile().getReturned().getLocksCount(), nowNanos),
                     nowNanos);
             case AWAIT_CONTENTS, LIST_WAITS, GET_HORIZON ->
-                    counted(rid, 1, nowNanos).otherWaits < OTHER_WAITS_MAX ? Verdict.ADMIT : Verdict.DEFER;
+                    counted(rid, request.getListWaits().getFollow() ? WAITS_PER_LISTING : 1, nowNanos).otherWaits < OTHER_WAITS_MAX
+                            ? Verdict.ADMIT : Verdict.DEFER;
             default -> Verdict.ADMIT;
         };
     }
@@ -118,7 +121,8 @@ final class ReaderQuotas {
             held.added = 0;
             held.fileLocks = fileLocks.heldCount(ofKey);
             held.fileLockWaits = fileLocks.waitCount(ofKey);
-            held.otherWaits = archive.entryCount(ofKey) + horizon.questionCount(ofKey);
+            held.otherWaits = archive.waiterCount(ofKey) + WAITS_PER_LISTING * archive.questionCount(ofKey)
+                    + horizon.questionCount(ofKey);
         }
         held.added += more;
         return held;

@@ -16,6 +16,7 @@ import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.FollowMap;
+import dev.cairn.proto.ListWaits;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.LockMode;
 import dev.cairn.proto.LockName;
@@ -296,6 +297,16 @@ class ReaderDeskTest {
         assertThat(answered(LongStream.range(0, 3 * share)
                 .map(group -> acquire(READER, LOCK.toBuilder().setGroup((1L << 40) + group).build(), LockMode.LOCK_READ))))
                 .isBetween(2 * share, 2 * share + 5000);
+    }
+
+    @Test
+    void a_key_follows_the_queue_of_recalls_only_a_few_times_at_once() {
+        var follow = ListWaits.newBuilder().setFollow(true);
+        long[] listings = LongStream.range(0, 100).map(_ -> send(READER, ServerRequest.newBuilder().setListWaits(follow))).toArray();
+        // The first request is told to look again, and the second one joins the queue.
+        send(WRITER, ServerRequest.newBuilder().setAwaitContents(AwaitContents.getDefaultInstance()));
+        send(WRITER, ServerRequest.newBuilder().setAwaitContents(AwaitContents.getDefaultInstance()));
+        assertThat(answered(LongStream.of(listings))).isEqualTo(ReaderQuotas.OTHER_WAITS_MAX / ReaderQuotas.WAITS_PER_LISTING);
     }
 
     // ---- keys
