@@ -101,8 +101,8 @@ public final class ReaderFilter {
     /// An inode group, a batch of orphans, a parking, a delegation and a page of totals all have fewer entries.
     private static final int ENTRIES_MAX = 1024;
     private static final int PROGRAM_BYTES_MAX = 64;
-    /// Of a file of the largest size.
-    private static final long BLOCKS_MAX = 1L << 52;
+    /// Of a file of the largest size. The offset of a further block overflows in a tier's agent.
+    private static final long BLOCKS_MAX = 1L << 51;
     private static final long WAITED_MILLIS_MAX = Duration.ofDays(3650).toMillis();
     /// For each of these bytes a request costs one more token.
     private static final int BYTES_PER_TOKEN = 64;
@@ -191,7 +191,8 @@ public final class ReaderFilter {
     }
 
     private static boolean isSound(ContentsWait wait) {
-        return isUpTo(wait.getRange().getFirst(), BLOCKS_MAX) && isUpTo(wait.getRange().getCount(), BLOCKS_MAX)
+        var range = wait.getRange();
+        return isUpTo(range.getFirst(), BLOCKS_MAX - 1) && isUpTo(range.getCount(), BLOCKS_MAX - range.getFirst())
                 && isUpTo(wait.getWaitedMillis(), WAITED_MILLIS_MAX) && wait.getProgramBytes().size() <= PROGRAM_BYTES_MAX;
     }
 

@@ -6,6 +6,7 @@ import com.google.protobuf.Message;
 import com.google.protobuf.UnknownFieldSet;
 import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.AwaitContents;
+import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.FileLock;
@@ -104,6 +105,19 @@ class ReaderFilterTest {
         return List.of(refusal(request().setLockFile(LockFile.newBuilder().setKind(LockFile.Kind.UNLOCK).setLock(lock))),
                 refusal(request().setLockFile(LockFile.newBuilder().setReturned(LockDelegation.newBuilder().addLocks(lock)))),
                 refusal(request().setRegisterMount(mount().addFileLocks(lock))));
+    }
+
+    @Test
+    void a_recall_ends_within_the_largest_file() {
+        long lastBlock = Long.MAX_VALUE / 4096;
+        assertThat(refusalOfRecall(lastBlock, 1)).isEmpty();
+        assertThat(refusalOfRecall(lastBlock, 2)).isNotEmpty();
+        assertThat(refusalOfRecall(lastBlock + 1, 0)).isNotEmpty();
+    }
+
+    private static String refusalOfRecall(long first, long count) {
+        return refusal(request().setAwaitContents(AwaitContents.newBuilder()
+                .setWait(ContentsWait.newBuilder().setRange(BlockRange.newBuilder().setFirst(first).setCount(count)))));
     }
 
     @Test
