@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server.core;
 
+import dev.cairn.link.ReaderFilter;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.AwaitContents;
 import dev.cairn.proto.BlockRange;
@@ -41,6 +42,9 @@ final class ArchiveDesk {
     static final Duration POSTPONED_FOR = Duration.ofSeconds(10);
     /// An answer to an agent goes through the ioctl of its mount.
     private static final int WAITS_BYTES_MAX = 6500, HELD_MAX = 128;
+    /// The holder of a client key may wait for blocks that are online, and an agent keeps such a wait for ever. So these waits get only
+    /// a part of an agent's room, and the agent also takes other waits that overlap them.
+    static final int HELD_WITH_KEY_MAX = HELD_MAX / 2;
 
     /// @param number the mount's
     private record WaiterId(long rid, long number) {}
@@ -72,6 +76,10 @@ final class ArchiveDesk {
 
         boolean waits() {
             return asks != 0;
+        }
+
+        boolean hasClientKey() {
+            return ReaderFilter.isReader(wanted.getNode());
         }
 
         boolean isTaken(long nowNanos) {
@@ -307,8 +315,10 @@ final class ArchiveDesk {
         int bytes = 0;
         for (var waiter : free) {
             if (given.size() >= asked.getMore() || own.size() >= HELD_MAX || bytes > WAITS_BYTES_MAX) break;
+            if (waiter.hasClientKey() && own.stream().filter(Waiter::hasClientKey).count() >= HELD_WITH_KEY_MAX) continue;
             // An agent is bringing some of its blocks already.
-            if (taken.stream().anyMatch(other -> overlap(other.wanted.getRange(), waiter.wanted.getRange()))) continue;
+            if (taken.stream().anyMatch(other -> overlap(other.wanted.getRange(), waiter.wanted.getRange())
+                    && !(other.hasClientKey() && !waiter.hasClientKey() && other.agent == asked.getAgent()))) continue;
             waiter.agent = asked.getAgent();
             waiter.takenBy = nr;
             for (var list : List.of(taken, own, given)) list.add(waiter);

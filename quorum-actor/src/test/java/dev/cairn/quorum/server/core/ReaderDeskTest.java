@@ -8,9 +8,11 @@ import dev.cairn.link.RandomMessages;
 import dev.cairn.link.ReaderFilter;
 import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.AwaitContents;
+import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ClientKeyRecord;
 import dev.cairn.proto.ClientRow;
+import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.Farewell;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer;
@@ -29,6 +31,7 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.ServerSnapshot;
+import dev.cairn.proto.TakeWaits;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.proto.VolumeHistory;
 import dev.cairn.quorum.history.NewHistory;
@@ -303,10 +306,26 @@ class ReaderDeskTest {
     void a_key_follows_the_queue_of_recalls_only_a_few_times_at_once() {
         var follow = ListWaits.newBuilder().setFollow(true);
         long[] listings = LongStream.range(0, 100).map(_ -> send(READER, ServerRequest.newBuilder().setListWaits(follow))).toArray();
-        // The first request is told to look again, and the second one joins the queue.
-        send(WRITER, ServerRequest.newBuilder().setAwaitContents(AwaitContents.getDefaultInstance()));
-        send(WRITER, ServerRequest.newBuilder().setAwaitContents(AwaitContents.getDefaultInstance()));
+        awaitContents(WRITER, 0);
         assertThat(answered(LongStream.of(listings))).isEqualTo(ReaderQuotas.OTHER_WAITS_MAX / ReaderQuotas.WAITS_PER_LISTING);
+    }
+
+    /// The first request is told to look again, and the second one joins the queue.
+    private void awaitContents(long rid, long ino) {
+        var wait = ContentsWait.newBuilder().setRange(BlockRange.newBuilder().setIno(ino).setCount(1));
+        var request = ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(ino).setWait(wait));
+        send(rid, request);
+        send(rid, request);
+    }
+
+    @Test
+    void recalls_of_a_reader_that_never_end_keep_no_writer_from_an_agent() {
+        var take = ServerRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(7).setMore(1000));
+        LongStream.range(0, 200).forEach(ino -> awaitContents(READER, ino));
+        assertThat(ask(WRITER, take).getWaitsTaken().getWaitsCount()).isEqualTo(ArchiveDesk.HELD_WITH_KEY_MAX);
+        awaitContents(WRITER, 0);
+        awaitContents(WRITER, 1000);
+        assertThat(ask(WRITER, take).getWaitsTaken().getWaitsList()).map(wait -> wait.getRange().getIno()).containsExactly(0L, 1000L);
     }
 
     // ---- keys
