@@ -16,7 +16,8 @@ import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
 /// Some or all disks refuse writes, as sparse images in a full pool do. No program writes, but compaction tries to move every file, and
-/// in some histories a conversion begins. Each file has to stay readable on every machine, and as well protected as it was.
+/// in some histories a conversion begins. Each file has to stay readable on every machine, and its data as well protected as it was.
+/// A commit's metadata can lack the replicas of disks that refuse it, because only the attempt shows which disks those are.
 final class FullPoolHistory extends ClusterHistory {
     private static final int DISKS = 6;
     private static final int DISK_BYTES = 48 << 20;
@@ -85,7 +86,7 @@ final class FullPoolHistory extends ClusterHistory {
     }
 
     private StoredFiles committed(List<Disk> lost) {
-        return new StoredFiles(this, original.replay(original.log), lost);
+        return new StoredFiles(this, original.replay(original.log), List.of(), lost);
     }
 
     private void moveAllFiles() {

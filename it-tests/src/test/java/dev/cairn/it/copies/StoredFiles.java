@@ -33,7 +33,8 @@ import java.util.stream.Stream;
 final class StoredFiles {
     private final ClusterHistory world;
     private final ServerState state;
-    private final ChunkIo io;
+    private final ChunkIo metadataIo;
+    private final ChunkIo dataIo;
     private final SnapshotTx view;
 
     StoredFiles(ClusterHistory world, ServerState state) {
@@ -41,8 +42,18 @@ final class StoredFiles {
     }
 
     StoredFiles(ClusterHistory world, ServerState state, List<Disk> lost) {
+        this(world, state, lost, lost);
+    }
+
+    StoredFiles(ClusterHistory world, ServerState state, List<Disk> lostForMetadata, List<Disk> lostForData) {
         this.world = world;
         this.state = state;
+        metadataIo = without(lostForMetadata);
+        dataIo = without(lostForData);
+        view = open(state.manifest());
+    }
+
+    private ChunkIo without(List<Disk> lost) {
         var map = state.chunks().toMessage().toBuilder();
         var media = new HashMap<Integer, BlockDevice>();
         for (var device : map.getDevicesBuilderList()) {
@@ -50,13 +61,12 @@ final class StoredFiles {
             device.setOut(lost.contains(disk));
             media.put(device.getNr(), disk.direct(disk.cached));
         }
-        io = ChunkIo.of(ChunkMap.of(map.build()), media);
-        view = open(state.manifest());
+        return ChunkIo.of(ChunkMap.of(map.build()), media);
     }
 
     private SnapshotTx open(Manifest manifest) {
-        return new SnapshotTx(new CommittedItems(manifest, io.device(Role.METADATA), World.FSID, 1 << 20), 0, io.device(Role.DATA),
-                state.report(), 0, state.format());
+        return new SnapshotTx(new CommittedItems(manifest, metadataIo.device(Role.METADATA), World.FSID, 1 << 20), 0,
+                dataIo.device(Role.DATA), state.report(), 0, state.format());
     }
 
     /// @param excused whether the file at a path may give an error
