@@ -101,6 +101,21 @@ class MirrorTest {
     }
 
     @Test
+    void an_operators_snapshot_with_the_next_name_is_not_taken_for_a_pull() throws IOException {
+        assertThat(pull("--name", "far").getSnapshot()).isEqualTo("pulled-far-1");
+        sites.cairn("snapshot", "create", "pulled-far-3", sites.target).orFail();
+        sites.shell("echo new >source/new");
+        assertThat(pull().getSnapshot()).isEqualTo("pulled-far-4");
+
+        sites.shell("echo newer >source/newer");
+        kill(PullObserver.Step.ATTACHING, 0);
+        sites.cairn("snapshot", "create", "pulled-far-5", sites.target).orFail();
+        sites.cairn("mirror", "promote", mirror).orFail();
+        assertThat(mirror.resolve("newer")).hasContent("newer");
+        assertThat(sites.target.resolve(".snapshots/pulled-far-6/copy/newer")).hasContent("newer");
+    }
+
+    @Test
     void a_full_target_keeps_its_files_and_goes_on_once_the_large_file_is_deleted() throws IOException {
         pull();
         var before = TwoSites.describe(mirror);

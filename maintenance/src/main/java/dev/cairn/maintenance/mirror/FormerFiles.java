@@ -67,7 +67,7 @@ final class FormerFiles {
         if (saved != null && foreign.since(saved) == null) {
             return saved;
         }
-        var name = SnapshotKind.beforeResyncName(record.getName(), target.nextSnapshotNr());
+        var name = target.freeSnapshotName(nr -> SnapshotKind.beforeResyncName(record.getName(), nr));
         target.save(record.toBuilder().setRepairSnapshot(hasOnlyPulledFiles ? name : "").build());
         return volume.createSnapshot(name);
     }

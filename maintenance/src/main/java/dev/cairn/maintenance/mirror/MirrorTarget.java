@@ -13,6 +13,7 @@ import dev.cairn.proto.SnapshotInfo;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.Objects;
+import java.util.function.IntFunction;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -110,12 +111,17 @@ public final class MirrorTarget implements AutoCloseable {
         }
     }
 
-    int nextSnapshotNr() throws IOException {
-        return Math.max(volume.newestSnapshotNr(), record.getHeld().getLocalNr()) + 1;
+    /// An operator's snapshot may have any name, so the number goes past the names that are taken.
+    String freeSnapshotName(IntFunction<String> nameOf) throws IOException {
+        int nr = Math.max(volume.newestSnapshotNr(), record.getHeld().getLocalNr()) + 1;
+        while (volume.snapshot(nameOf.apply(nr)) != null) {
+            nr++;
+        }
+        return nameOf.apply(nr);
     }
 
     String nextSnapshotName(boolean isPartial) throws IOException {
-        return MirrorRules.targetSnapshot(record.getName(), nextSnapshotNr(), isPartial);
+        return freeSnapshotName(nr -> MirrorRules.targetSnapshot(record.getName(), nr, isPartial));
     }
 
     /// Null before the first pull has finished, and if somebody has deleted the snapshot.

@@ -26,6 +26,13 @@ final class StoredPlan {
     static void finish(MirrorTarget target, PullObserver observer, String remedy) throws IOException {
         var name = target.record().getPending().getLocalSnapshot();
         var snapshot = target.volume.snapshot(name);
+        // The snapshot would pass for the sign that the plan has been applied.
+        if (snapshot != null && snapshot.getManual()) {
+            var pending = target.record().getPending();
+            name = target.nextSnapshotName(pending.getSkippedCount() > 0);
+            target.save(target.record().toBuilder().setPending(pending.toBuilder().setLocalSnapshot(name)).build());
+            snapshot = null;
+        }
         if (snapshot == null) {
             apply(target, observer);
             target.volume.sync();
