@@ -282,6 +282,11 @@ public final class Disk implements AutoCloseable {
         return part;
     }
 
+    /// The size that [#extend] would return.
+    public synchronized long capacityBytes() throws DeviceException {
+        return Math.max(file.blocks(), file.capacityBlocks()) * file.blockBytes();
+    }
+
     /// Lets calls reach what the device has gained since it was opened, and returns its size in bytes.
     public synchronized long extend() throws DeviceException {
         file.grow(Math.max(file.blocks(), file.capacityBlocks()));

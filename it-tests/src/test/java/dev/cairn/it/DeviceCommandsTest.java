@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
+import dev.cairn.proto.Resized;
 import dev.cairn.text.Json;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -88,6 +89,24 @@ class DeviceCommandsTest {
             cairn("check", dir).orFail();
             TestVolume.cairn(RecoveryPage.words("cairn scrub start --wait DIR", dir)).orFail();
             TestVolume.cairn(RecoveryPage.words("cairn scrub status DIR", dir)).orFail();
+        }
+    }
+
+    @Test
+    void the_dry_run_of_resize_tells_the_size_and_leaves_it() throws IOException {
+        try (var scratch = new Scratch()) {
+            dir = scratch.folder("mnt");
+            var disk = scratch.file("disk", 256 << 20);
+            cairn("up", "--state", scratch.dir.resolve("state"), "--device", disk, dir).orFail();
+            TestVolume.shell("truncate -s 1G '%s'".formatted(disk)).orFail();
+
+            assertThat(cairn("resize", "--dry-run", dir).orFail().out()).contains("1G, before 256M", SIZE);
+            long announcedBytes = Json.read(cairn("resize", "--dry-run", "--json", dir).orFail().out(), Resized.newBuilder())
+                    .getOutlook().getDataBytes();
+            assertThat(dir.toFile().getTotalSpace()).isLessThan(256 << 20);
+            assertThat(cairn("resize", dir).orFail().out()).contains("1G, before 256M", SIZE);
+            Scratch.eventually(() -> assertThat(dir.toFile().getTotalSpace())
+                    .isBetween(announcedBytes * 98 / 100, announcedBytes * 102 / 100));
         }
     }
 

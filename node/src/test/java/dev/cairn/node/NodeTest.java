@@ -147,7 +147,10 @@ class NodeTest {
         try (var data = new RandomAccessFile(state.dataImage().toFile(), "rw")) {
             data.setLength(4 * data.length());
         }
-        assertThat(ConfigFactory.parseString(order("/resize").body()).getLong("data_blocks")).isEqualTo(4 * DATA_BLOCKS);
+        assertThat(order("/try-resize?data=8192").body()).contains("can only grow");
+        var tried = order("/try-resize").body();
+        assertThat(ConfigFactory.parseString(tried).getLong("data_blocks")).isEqualTo(4 * DATA_BLOCKS);
+        assertThat(order("/resize").body()).isEqualTo(tried);
         await().untilAsserted(() -> assertThat(get("/health").body()).doesNotContain("data-low"));
     }
 

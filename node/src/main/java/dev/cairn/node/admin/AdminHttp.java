@@ -58,7 +58,7 @@ import org.slf4j.LoggerFactory;
 ///     /copies?do=cancel&device=NR,..., /copies?do=try-set&..., /copies?do=try-replace&device=NR,...&node=NODE&bytes=BYTES[&force=true],
 ///     /copies?do=try-size[&node=NODE&bytes=BYTES,...][&cancel=NR,...],
 ///     /copies?do=try-add&path=PATH, /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE], /clear-smart, /notify-test,
-///     /acknowledge, /clients?do=list, /clients?do=add|revoke&name=NAME
+///     /try-resize?..., /acknowledge, /clients?do=list, /clients?do=add|revoke&name=NAME
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
 ///
@@ -66,7 +66,8 @@ import org.slf4j.LoggerFactory;
 public final class AdminHttp implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(AdminHttp.class);
     private static final String TEXT = "text/plain; version=0.0.4; charset=utf-8";
-    private static final Set<String> ORDERS_FOR_THE_SERVER = Set.of("/check", "/resize", "/fence", "/disks", "/copies", "/upgrade", "/clients");
+    private static final Set<String> ORDERS_FOR_THE_SERVER = Set.of("/check", "/resize", "/try-resize", "/fence", "/disks", "/copies",
+            "/upgrade", "/clients");
     private static final Set<String> ORDERS_THAT_MAY_END_THE_NODE = Set.of("/stop", "/unmount", "/restart");
     private static final Duration LAST_ANSWER_WITHIN = Duration.ofSeconds(5);
     private static final Duration FAILOVER_WITHIN = Duration.ofSeconds(25);
@@ -222,7 +223,7 @@ public final class AdminHttp implements AutoCloseable {
                 return done(Optional.empty());
             };
             case "/check" -> query -> orders().check(flag(query, "recount"));
-            case "/resize" -> query -> orders().resize(bytes(query, "meta"), bytes(query, "data"));
+            case "/resize", "/try-resize" -> query -> orders().resize(bytes(query, "meta"), bytes(query, "data"), path.equals("/try-resize"));
             case "/fence" -> query -> {
                 if (query.containsKey("slot")) orders().fenceSlot(Integer.parseInt(query.get("slot")));
                 else orders().fenceMount(rid(query));

@@ -24,11 +24,11 @@ final class ClusterOrders extends VolumeOrders {
     }
 
     @Override
-    Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) throws IOException {
+    Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes, boolean dryRun) throws IOException {
         if (metadataBytes.isPresent() || dataBytes.isPresent()) {
             throw new QuorumException("the volume divides its disks between metadata and data by itself; leave out -m and -d");
         }
-        return member().disks.grow();
+        return member().disks.grow(dryRun);
     }
 
     @Override

@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.filesystem.VolumeCheck;
+import dev.cairn.node.layout.LocalDevices;
 import dev.cairn.node.layout.OwnedDevices;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.ChangeSecret;
@@ -18,6 +19,7 @@ import dev.cairn.proto.SlotsChanged;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
+import dev.cairn.quorum.state.PairResize;
 import dev.cairn.quorum.state.SlotId;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -44,10 +46,16 @@ sealed class VolumeOrders permits ClusterOrders {
     }
 
     /// Grows the volume to these sizes, rounded down to blocks. Without any size, both parts grow to the size of their devices.
-    Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) throws IOException {
+    Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes, boolean dryRun) throws IOException {
         var sizes = Resize.newBuilder();
         metadataBytes.ifPresent(bytes -> sizes.setMetadataBlocks(bytes / DeviceLabel.METADATA_BLOCK_BYTES));
         dataBytes.ifPresent(bytes -> sizes.setDataBlocks(bytes / DeviceLabel.DATA_BLOCK_BYTES));
+        if (dryRun) {
+            if (!(volume.devices() instanceof LocalDevices local)) {
+                throw new QuorumException("this node cannot see the sizes of the devices; make the dry run on a machine that has them");
+            }
+            return PairResize.plan(local.geometry(), local.capacity(), sizes.build());
+        }
         Resized done;
         try {
             done = volume.question().resize(sizes.build(), ANSWERED_WITHIN);

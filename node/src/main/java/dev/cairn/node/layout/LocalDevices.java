@@ -199,7 +199,7 @@ public final class LocalDevices extends PairDevices implements DeviceSizes, Slot
 
     // ---- how much of them the volume uses
 
-    VolumeGeometry geometry() {
+    public VolumeGeometry geometry() {
         return StoppedVolume.geometry(label());
     }
 

@@ -245,9 +245,9 @@ public final class OwnDisks implements AutoCloseable {
     }
 
     /// Has the volume use what this node's disks have gained. The server moves the journal's replicas first, and the labels follow.
-    public synchronized Resized grow() throws IOException {
+    public synchronized Resized grow(boolean dryRun) throws IOException {
         var before = devices();
-        var order = ManageCopies.newBuilder().setSyncJournal(true);
+        var order = ManageCopies.newBuilder();
         var resized = Resized.newBuilder();
         for (var disk : member.getDisksList()) {
             var device = before.get(key(disk));
@@ -255,7 +255,7 @@ public final class OwnDisks implements AutoCloseable {
             if (open == null || !isIn(device)) {
                 continue;
             }
-            var grown = JournalArea.ofDisk(open.disk.extend()).reserve(device.toBuilder()).build();
+            var grown = JournalArea.ofDisk(dryRun ? open.disk.capacityBytes() : open.disk.extend()).reserve(device.toBuilder()).build();
             // The new area must not overlap the present one.
             boolean grows = grown.getEndByte() >= JournalArea.endByte(device);
             if (grows) {
@@ -267,7 +267,16 @@ public final class OwnDisks implements AutoCloseable {
         if (resized.getDisksCount() == 0) {
             throw new IOException("this machine has no disk that is in; run the command on the machine whose disk has grown");
         }
-        var after = devices(server.manage(order.build(), ANSWER_WITHIN));
+        var tried = server.manage(order.clone().setDryRun(true).build(), ANSWER_WITHIN);
+        if (tried.getOutlook().hasUsedBytes()) {
+            var outlook = tried.getOutlook();
+            resized.getOutlookBuilder().setDataBytes(outlook.getDataBytes()).setDataBytesBefore(outlook.getDataBytesBefore())
+                    .setUsedBytes(outlook.getUsedBytes()).setDataLimitBytes(outlook.getDataLimitBytes());
+        }
+        if (dryRun) {
+            return resized.build();
+        }
+        var after = devices(server.manage(order.setSyncJournal(true).build(), ANSWER_WITHIN));
         if (order.getAddList().stream().anyMatch(grown -> after.getOrDefault(grown.getUuid(), grown).getEndByte() < grown.getEndByte())) {
             throw new IOException("the server's version cannot grow a disk; upgrade all machines, and repeat this command");
         }

@@ -3,8 +3,10 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.Size;
 import dev.cairn.node.config.Advice;
+import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.Resized;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
@@ -13,6 +15,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.StringJoiner;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -33,6 +36,9 @@ final class ResizeCommand extends Cairn.Subcommand {
     @Option(names = "--json", description = "Print JSON.")
     boolean json;
 
+    @Mixin
+    DryRun dryRun = new DryRun();
+
     @Parameters(paramLabel = "DIR", description = "The mount point.")
     Path dirArgument;
 
@@ -44,19 +50,33 @@ final class ResizeCommand extends Cairn.Subcommand {
         var dir = environment().absolute(dirArgument);
         Resized resized;
         try {
-            resized = NodeClient.mountedAt(environment(), dir).order("/resize" + sizes, WITHIN, Resized.newBuilder()).build();
+            // An older node would ignore a flag, and grow the volume.
+            resized = NodeClient.mountedAt(environment(), dir)
+                    .order((dryRun.wanted ? "/try-resize" : "/resize") + sizes, WITHIN, Resized.newBuilder()).build();
+        } catch (CommandFailure refused) {
+            throw "there is no /try-resize".equals(refused.getMessage())
+                    ? new CommandFailure("the node's version lacks this dry run; run 'cairn restart DIR' first", refused) : refused;
         } catch (SocketTimeoutException e) {
             throw new CommandFailure("the node has not answered; 'cairn df " + Advice.quote(dir) + "' shows whether the volume has grown", e);
         }
         if (json) {
             json(resized);
-            return;
+        } else {
+            show(resized, dir);
         }
+        dryRun.stops(this);
+    }
+
+    private void show(Resized resized, Path dir) {
         resized.getDisksList().forEach(disk -> print("%s  %s, %s", disk.getPath(), Bytes.human(disk.getBytes()),
                 disk.getBytes() == disk.getBytesBefore() ? "as before" : "before " + Bytes.human(disk.getBytesBefore())));
+        if (resized.hasOutlook()) {
+            var outlook = resized.getOutlook();
+            print("%s", advice().withDir(dir).complete(SizeOutlook.text(ClusterCopies.Outlook.newBuilder()
+                    .setDataBytes(outlook.getDataBytes()).setDataBytesBefore(outlook.getDataBytesBefore())
+                    .setUsedBytes(outlook.getUsedBytes()).setDataLimitBytes(outlook.getDataLimitBytes()).build())));
+        }
         if (!resized.hasDataBlocks()) {
-            SizeOutlook.ofPresent(NodeClient.mountedAt(environment(), dir))
-                    .ifPresent(outlook -> print("%s", advice().withDir(dir).complete(SizeOutlook.text(outlook))));
             return;
         }
         say("metadata", "64KB", DeviceLabel.METADATA_BLOCK_BYTES, resized.getMetadataBlocksBefore(), resized.getMetadataBlocks());

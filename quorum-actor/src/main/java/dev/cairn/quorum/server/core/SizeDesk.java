@@ -1,6 +1,5 @@
 package dev.cairn.quorum.server.core;
 
-import dev.cairn.block.DeviceLabel;
 import dev.cairn.proto.Resize;
 import dev.cairn.proto.Resized;
 import dev.cairn.proto.ServerEvent;
@@ -9,6 +8,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.replication.MirrorDesk;
+import dev.cairn.quorum.state.PairResize;
 import dev.cairn.quorum.state.ServerState;
 import java.util.function.Supplier;
 
@@ -37,36 +37,19 @@ final class SizeDesk {
     /// The sizes are absolute, so a repeat finds nothing to do and needs no answer kept.
     void resize(DecisionDraft draft, ServerRequest request, Resize resize) {
         var before = state.geometry();
-        VolumeGeometry has;
+        Resized sizes;
         try {
-            has = capacity.get();
+            sizes = PairResize.plan(before, capacity.get(), resize);
         } catch (RuntimeException e) {
             draft.invalid(request, String.valueOf(e.getMessage()));
             return;
         }
-        var others = resize.hasMetadataBlocks() || resize.hasDataBlocks() ? before : has;
-        long metadata = resize.hasMetadataBlocks() ? resize.getMetadataBlocks() : others.getMetadataBlocks();
-        long data = resize.hasDataBlocks() ? resize.getDataBlocks() : others.getDataBlocks();
-        var wrong = wrong("metadata", DeviceLabel.METADATA_BLOCK_BYTES, metadata, before.getMetadataBlocks(), has.getMetadataBlocks());
-        if (wrong == null) wrong = wrong("data", DeviceLabel.DATA_BLOCK_BYTES, data, before.getDataBlocks(), has.getDataBlocks());
-        if (wrong != null) {
-            draft.invalid(request, wrong);
-            return;
-        }
+        long metadata = sizes.getMetadataBlocks(), data = sizes.getDataBlocks();
         if (metadata != before.getMetadataBlocks() || data != before.getDataBlocks()) {
             draft.emit(ServerEvent.newBuilder().setVolumeGrown(ServerEvent.VolumeGrown.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)));
             mirror.grown(draft, before.getMetadataBlocks());
             draft.pushGrowth();
         }
-        draft.reply(request, ServerReply.newBuilder().setResized(Resized.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)
-                .setMetadataBlocksBefore(before.getMetadataBlocks()).setDataBlocksBefore(before.getDataBlocks())));
-    }
-
-    private static String wrong(String kind, long blockBytes, long wanted, long now, long capacity) {
-        if (wanted < now) return "the volume uses %d blocks of %d bytes of the %s device: it can only grow, not shrink to %d"
-                .formatted(now, blockBytes, kind, wanted);
-        if (wanted > now && wanted > capacity) return "the %s device has %d blocks of %d bytes, fewer than %d: enlarge it first"
-                .formatted(kind, capacity, blockBytes, wanted);
-        return null;
+        draft.reply(request, ServerReply.newBuilder().setResized(sizes));
     }
 }
