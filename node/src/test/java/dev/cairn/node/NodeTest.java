@@ -139,7 +139,7 @@ class NodeTest {
         assertThatThrownBy(() -> Files.write(mount.resolve("large"), new byte[DATA_BLOCKS * 4096])).isInstanceOf(IOException.class);
         await().untilAsserted(() -> assertThat(get("/metrics").body()).contains("cairn_space_low{kind=\"data\"} 1.0", "cairn_space_low{kind=\"metadata\"} 0.0"));
         assertThat(get("/health").statusCode()).isEqualTo(200);
-        assertThat(get("/health").body()).contains("warning", "data-low");
+        assertThat(get("/health").body()).contains("warning", "data-low").doesNotContain("mounts hold");
 
         var refused = order("/resize?data=8192");
         assertThat(refused.statusCode()).isEqualTo(409);

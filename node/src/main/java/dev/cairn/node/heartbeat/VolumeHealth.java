@@ -163,8 +163,10 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         if (!server.scheduleTrouble().isEmpty()) found.add(new Condition(Name.SNAPSHOT_MISSED, server.scheduleTrouble()));
         found.addAll(ofNumbers(server.space()));
         if (server.dataLow()) {
+            // The share of this node's own mount will not return, and the line `data` of `status` does not count it as held.
+            var returning = ReturningText.clauses(space().orElse(server.space()));
             found.add(new Condition(Name.DATA_LOW, "the data device is full" + heldBySnapshots(server.space().getData())
-                    + ReturningText.clauses(server.space()).stream().map("; "::concat).collect(Collectors.joining())
+                    + returning.stream().map("; "::concat).collect(Collectors.joining())
                     + (server.dataComes() ? "; a tier agent is freeing blocks, and writers wait for them" : "")));
         }
         if (!server.exceeded().isEmpty()) {
