@@ -50,7 +50,7 @@ final class SizeOutlook {
         var limit = Bytes.human(outlook.getDataLimitBytes());
         return size + (outlook.getUsedBytes() >= outlook.getDataBytes()
                 ? " Only %s can get all copies, so deleting frees nothing until the files fit into that. Add a disk.".formatted(limit)
-                : (" The reserve allows only %s, so deleting frees no more than this until the files fit into that. "
+                : (" The reserve allows only %s, so only about 3 %% can become free until the files fit into that. "
                 + "Add a disk, or give the reserve up with 'cairn copies --reserve 0 DIR'.").formatted(limit));
     }
 }
