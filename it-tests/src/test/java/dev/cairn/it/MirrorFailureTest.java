@@ -104,7 +104,7 @@ class MirrorFailureTest {
         assertFails(promote("--dry-run"), "no complete pull");
         assertFails(promote(), "no complete pull", "quota");
         sites.cairn("quota", "set", "--user", "1234", "--size", "9M", sites.target).orFail();
-        promote().orFail();
+        assertThat(promote().orFail().out()).containsOnlyOnce("moment     ");
         assertThat(TwoSites.describe(mirror)).isEqualTo(TwoSites.describe(sites.source));
     }
 

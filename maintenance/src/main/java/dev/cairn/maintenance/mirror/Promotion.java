@@ -152,7 +152,7 @@ public final class Promotion {
             observer.note("the interrupted pull has received everything, and is finished first");
             try {
                 StoredPlan.finish(target, observer, remedy());
-                moment = target.record().getHeld();
+                moment = moment.toBuilder().setLocalSnapshot(target.record().getHeld().getLocalSnapshot()).build();
             } catch (StoredPlan.Failure e) {
                 moment = fallback("the last pull cannot be finished (" + Reason.of(e) + ")");
             }
