@@ -100,7 +100,7 @@ class DashboardTest {
             Scratch.eventually(() -> {
                 assertThat(new Dashboard(prometheus, "cairn-details", fsid).presentValues()).as("of a dead node").isEmpty();
                 assertThat(new Dashboard(prometheus, "cairn", fsid).presentValues()).as("of a dead node")
-                        .containsOnlyKeys("Health", "Nodes answering").containsEntry("Nodes answering", List.of("0"));
+                        .containsOnlyKeys("Nodes answering").containsEntry("Nodes answering", List.of("0"));
             });
             if (!LONG) return;
             volume.up();
