@@ -126,12 +126,13 @@ final class SpaceOracle {
     // ---- background work
 
     void beginBackgroundWork() {
+        // The next tick may already grow the metadata, and the size follows only with the tick after that.
+        metadataBytes = metadataBytes();
         if (!followsDeletion) {
             // The reserve follows an order or the metadata within a tick.
             volume.tick();
             freeBytesMin = freeBytes();
         }
-        metadataBytes = metadataBytes();
         movedBlocks = 0;
         before = Optional.of(volume).filter(_ -> !awaitsCopies()).map(PlacedVolume::fork);
     }
