@@ -1,7 +1,5 @@
 package dev.cairn.it;
 
-import dev.cairn.fuse.transport.Transport;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.Tag;
@@ -10,29 +8,12 @@ import org.junit.jupiter.api.Test;
 /// A lock is refused or reported only while some program holds it, although close(2) does not wait for the node.
 @Tag("exclusive")
 class ClosedLockTest extends OnTwoMounts {
-    private static void takeTurns(Path holders, Path other) {
+    static void takeTurns(Path holders, Path other) {
         System.out.println(TestVolume.python(Duration.ofMinutes(5), "closed-locks.py", holders, other, 200).orFail().out());
     }
 
     @Test
     void programs_that_take_turns_are_never_refused_and_a_holder_is_reported_at_once() {
         takeTurns(a, b);
-    }
-
-    @Test
-    void the_same_holds_over_io_uring() throws Exception {
-        var at = Files.createDirectory(directory.resolve("rings"));
-        var rings = RingSwitch.on(() -> {
-            try {
-                return mounts.mount(at, false, Transport.IO_URING);
-            } catch (Exception e) {
-                throw new AssertionError(e);
-            }
-        });
-        try {
-            takeTurns(at, b);
-        } finally {
-            rings.unmount();
-        }
     }
 }
