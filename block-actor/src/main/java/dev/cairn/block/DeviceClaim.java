@@ -1,6 +1,7 @@
 package dev.cairn.block;
 
 import dev.cairn.linux.ProcFiles;
+import dev.cairn.util.Worker;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;

@@ -1,5 +1,6 @@
 package dev.cairn.block;
 
+import dev.cairn.util.Threads;
 import java.lang.foreign.MemorySegment;
 import java.time.Duration;
 import java.util.List;

@@ -2,6 +2,7 @@ package dev.cairn.block;
 
 import dev.cairn.linux.DiskCalls;
 import dev.cairn.linux.Libc;
+import dev.cairn.util.Poll;
 import java.time.Duration;
 
 /// Keeps two Cairn processes of one machine from using a device in conflicting ways. A lock lasts until its descriptor is closed.

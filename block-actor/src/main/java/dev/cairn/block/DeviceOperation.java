@@ -1,6 +1,7 @@
 package dev.cairn.block;
 
 import dev.cairn.proto.VerifyWrites;
+import dev.cairn.util.Crc;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.List;

@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceLabel.Part;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.JournalPoint;
+import dev.cairn.util.Crc;
 import java.lang.foreign.Arena;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;

@@ -2,6 +2,7 @@ package dev.cairn.block;
 
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ProcFiles;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Files;

@@ -1,5 +1,6 @@
 package dev.cairn.block;
 
+import dev.cairn.util.Crc;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;

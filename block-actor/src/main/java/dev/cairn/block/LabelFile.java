@@ -1,5 +1,6 @@
 package dev.cairn.block;
 
+import dev.cairn.util.AtomicFile;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

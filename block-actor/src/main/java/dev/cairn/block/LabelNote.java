@@ -1,5 +1,6 @@
 package dev.cairn.block;
 
+import dev.cairn.util.Crc;
 import java.lang.foreign.Arena;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;

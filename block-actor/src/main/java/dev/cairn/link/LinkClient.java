@@ -1,6 +1,6 @@
 package dev.cairn.link;
 
-import dev.cairn.block.DirectBuffers;
+import dev.cairn.util.DirectBuffers;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.ChannelInitializer;
 import io.netty.channel.ChannelOption;

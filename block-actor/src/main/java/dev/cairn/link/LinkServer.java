@@ -1,6 +1,6 @@
 package dev.cairn.link;
 
-import dev.cairn.block.DirectBuffers;
+import dev.cairn.util.DirectBuffers;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelInitializer;

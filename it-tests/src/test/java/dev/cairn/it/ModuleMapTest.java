@@ -1,5 +1,7 @@
 package dev.cairn.it;
 
+import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyPackage;
+import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideOutsideOfPackage;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.tngtech.archunit.core.domain.JavaClasses;
@@ -48,6 +50,13 @@ class ModuleMapTest {
                 .whereLayer("text").mayOnlyAccessLayers("proto", "linux", "block")
                 .whereLayer("tier").mayOnlyAccessLayers("proto", "linux", "block", "transaction", "filesystem", "fuse", "text")
                 .whereLayer("quorum").mayOnlyAccessLayers("proto", "block", "link", "allocator", "replication", "transaction")
+                .check(classes);
+    }
+
+    @Test
+    void general_tools_know_only_the_kernel() {
+        ArchRuleDefinition.classes().that().resideInAPackage("dev.cairn.util").should().onlyDependOnClassesThat(
+                resideOutsideOfPackage("dev.cairn..").or(resideInAnyPackage("dev.cairn.util", "dev.cairn.linux", "dev.cairn.proto")))
                 .check(classes);
     }
 

@@ -2,7 +2,6 @@ package dev.cairn.it;
 
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.cairn.block.Threads;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.maintenance.mirror.MirrorServer;
@@ -14,6 +13,7 @@ import dev.cairn.maintenance.mirror.SourceAddress;
 import dev.cairn.maintenance.mirror.SourceLink;
 import dev.cairn.proto.MirrorPulled;
 import dev.cairn.transaction.client.MountClient;
+import dev.cairn.util.Threads;
 import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;

@@ -1,8 +1,6 @@
 package dev.cairn.node;
 
 import dev.cairn.block.Formats;
-import dev.cairn.block.Threads;
-import dev.cairn.block.Worker;
 import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.node.admin.AdminHttp;
 import dev.cairn.node.admin.CopyOrders;
@@ -36,6 +34,8 @@ import dev.cairn.proto.NodeSummary;
 import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.text.Reason;
 import dev.cairn.text.Redaction;
+import dev.cairn.util.Threads;
+import dev.cairn.util.Worker;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;

@@ -1,6 +1,5 @@
 package dev.cairn.node;
 
-import dev.cairn.block.Threads;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.LogSetup;
@@ -15,6 +14,7 @@ import dev.cairn.node.restart.Handover;
 import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.node.systemd.ServiceManager;
 import dev.cairn.node.systemd.Shutdown;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.channels.FileLock;

@@ -1,9 +1,7 @@
 package dev.cairn.node;
 
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.block.ImpatientWorkers;
 import dev.cairn.block.TestPorts;
-import dev.cairn.block.Worker;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.config.MountPoints;
@@ -15,6 +13,8 @@ import dev.cairn.node.crash.CrashWatch;
 import dev.cairn.node.restart.Handover;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.NodeReport;
+import dev.cairn.util.ImpatientWorkers;
+import dev.cairn.util.Worker;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.URI;

@@ -1,9 +1,9 @@
 package dev.cairn.quorum;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.block.Crc;
 import dev.cairn.proto.MessagePart;
 import dev.cairn.proto.ServerMessage;
+import dev.cairn.util.Crc;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;

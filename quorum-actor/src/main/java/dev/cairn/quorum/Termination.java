@@ -1,6 +1,6 @@
 package dev.cairn.quorum;
 
-import dev.cairn.block.Threads;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.apache.pekko.actor.ActorRef;

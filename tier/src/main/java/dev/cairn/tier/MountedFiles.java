@@ -1,6 +1,5 @@
 package dev.cairn.tier;
 
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.admin.FileDigest;
@@ -11,6 +10,7 @@ import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.BringContents;
 import dev.cairn.proto.StatMore;
 import dev.cairn.transaction.Errno;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.time.Duration;

@@ -1,6 +1,5 @@
 package dev.cairn.tier;
 
-import dev.cairn.block.AtomicFile;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.linux.TrustedPath;
@@ -10,6 +9,7 @@ import dev.cairn.text.Reason;
 import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.transaction.SnapshotKind;
+import dev.cairn.util.AtomicFile;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;

@@ -1,11 +1,11 @@
 package dev.cairn.fuse.cache;
 
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.mount.Operation;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.Set;

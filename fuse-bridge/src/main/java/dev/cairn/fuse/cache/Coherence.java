@@ -1,8 +1,8 @@
 package dev.cairn.fuse.cache;
 
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.transport.KernelCache;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;

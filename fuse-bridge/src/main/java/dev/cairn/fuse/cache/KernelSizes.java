@@ -1,10 +1,10 @@
 package dev.cairn.fuse.cache;
 
-import dev.cairn.block.Threads;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.FuseCalls;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ProcFiles;
+import dev.cairn.util.Threads;
 import java.io.File;
 import java.nio.file.Path;
 import java.time.Duration;

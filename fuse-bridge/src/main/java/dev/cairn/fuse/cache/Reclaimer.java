@@ -1,6 +1,5 @@
 package dev.cairn.fuse.cache;
 
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.client.VolumeClient;
@@ -13,6 +12,7 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.run.Needs;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Locale;

@@ -1,9 +1,9 @@
 package dev.cairn.fuse.cache;
 
-import dev.cairn.block.Threads;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ProcFiles;
+import dev.cairn.util.Threads;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -1,6 +1,6 @@
 package dev.cairn.fuse.cache;
 
-import dev.cairn.block.Threads;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.LinkedHashMap;

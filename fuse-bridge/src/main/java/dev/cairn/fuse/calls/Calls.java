@@ -1,7 +1,6 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Preallocation;
@@ -34,6 +33,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.mount.Submitter;
+import dev.cairn.util.Threads;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;

@@ -1,11 +1,11 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.block.Worker;
 import dev.cairn.fuse.transport.Backlog;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.mount.Submitter;
+import dev.cairn.util.Worker;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.Set;

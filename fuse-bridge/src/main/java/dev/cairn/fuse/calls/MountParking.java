@@ -1,6 +1,5 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.proto.FileLock;
@@ -11,6 +10,7 @@ import dev.cairn.proto.ParkAnswer;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.mount.MountEvent;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;

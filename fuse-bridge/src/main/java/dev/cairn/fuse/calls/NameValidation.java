@@ -1,11 +1,11 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.block.Threads;
-import dev.cairn.filesystem.feed.Listing;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.feed.Listing;
 import dev.cairn.fuse.cache.CachedNames;
 import dev.cairn.fuse.cache.CachedNames.Name;
 import dev.cairn.transaction.ReadTx;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

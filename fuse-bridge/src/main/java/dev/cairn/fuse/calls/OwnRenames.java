@@ -1,13 +1,13 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.block.Poll;
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.ProcFiles;
 import dev.cairn.transaction.ReadTx;
+import dev.cairn.util.Poll;
+import dev.cairn.util.Threads;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;

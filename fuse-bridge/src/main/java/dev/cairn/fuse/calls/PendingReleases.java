@@ -1,9 +1,9 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.block.Poll;
-import dev.cairn.block.Threads;
 import dev.cairn.fuse.cache.FileHandles;
 import dev.cairn.fuse.transport.Backlog;
+import dev.cairn.util.Poll;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.NullMarked;

@@ -1,8 +1,6 @@
 package dev.cairn.fuse.calls;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.block.Poll;
-import dev.cairn.block.Threads;
 import dev.cairn.fuse.cache.CacheSweep;
 import dev.cairn.fuse.cache.PageRange;
 import dev.cairn.fuse.transport.DeviceReaders;
@@ -11,6 +9,8 @@ import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.mount.Loss;
+import dev.cairn.util.Poll;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashSet;

@@ -1,6 +1,5 @@
 package dev.cairn.fuse.mount;
 
-import dev.cairn.block.Threads;
 import dev.cairn.linux.FuseControl;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountCalls;
@@ -8,6 +7,7 @@ import dev.cairn.linux.MountNamespaces;
 import dev.cairn.linux.MountTable;
 import dev.cairn.linux.ProcessCalls;
 import dev.cairn.proto.SavedMount;
+import dev.cairn.util.Threads;
 import java.io.File;
 import java.io.IOException;
 import java.lang.foreign.Arena;

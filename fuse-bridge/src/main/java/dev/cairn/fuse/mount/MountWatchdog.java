@@ -1,9 +1,9 @@
 package dev.cairn.fuse.mount;
 
-import dev.cairn.block.Container;
-import dev.cairn.block.Worker;
 import dev.cairn.linux.ChildProcess;
 import dev.cairn.linux.SystemdScope;
+import dev.cairn.util.Container;
+import dev.cairn.util.Worker;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

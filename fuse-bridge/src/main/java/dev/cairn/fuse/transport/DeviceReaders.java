@@ -1,13 +1,13 @@
 package dev.cairn.fuse.transport;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.block.Poll;
-import dev.cairn.block.Threads;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ProcessCalls;
 import dev.cairn.transaction.Errno;
+import dev.cairn.util.Poll;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.time.Duration;

@@ -1,7 +1,7 @@
 package dev.cairn.fuse.transport;
 
-import dev.cairn.block.Worker;
 import dev.cairn.linux.CpuCalls;
+import dev.cairn.util.Worker;
 import java.io.File;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

@@ -1,6 +1,6 @@
 package dev.cairn.fuse.transport;
 
-import dev.cairn.block.Threads;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

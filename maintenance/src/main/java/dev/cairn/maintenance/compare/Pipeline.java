@@ -1,6 +1,6 @@
 package dev.cairn.maintenance.compare;
 
-import dev.cairn.block.Threads;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.util.concurrent.ArrayBlockingQueue;

@@ -1,12 +1,12 @@
 package dev.cairn.maintenance.compare;
 
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.proto.ScannedFile;
 import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.Map;

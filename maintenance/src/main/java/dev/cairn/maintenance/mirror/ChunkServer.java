@@ -1,7 +1,6 @@
 package dev.cairn.maintenance.mirror;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
@@ -13,6 +12,7 @@ import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.UnreadableFile;
 import dev.cairn.text.Reason;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

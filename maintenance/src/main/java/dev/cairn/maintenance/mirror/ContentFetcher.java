@@ -1,6 +1,5 @@
 package dev.cairn.maintenance.mirror;
 
-import dev.cairn.block.Poll;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
@@ -13,6 +12,7 @@ import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.UnreadableFile;
+import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

@@ -1,6 +1,5 @@
 package dev.cairn.maintenance.mirror;
 
-import dev.cairn.block.Worker;
 import dev.cairn.maintenance.compare.ContentDigest;
 import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.maintenance.compare.TreeScan;
@@ -10,6 +9,7 @@ import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.ScannedFile;
 import dev.cairn.text.Reason;
 import dev.cairn.transaction.SnapshotKind;
+import dev.cairn.util.Worker;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;

@@ -1,7 +1,6 @@
 package dev.cairn.maintenance.mirror;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.block.Poll;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
@@ -12,6 +11,7 @@ import dev.cairn.maintenance.compare.TreeWalk;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorMoment;
 import dev.cairn.transaction.Tx;
+import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,7 +1,7 @@
 package dev.cairn.maintenance.mirror;
 
-import dev.cairn.block.Threads;
 import dev.cairn.text.Ages;
+import dev.cairn.util.Threads;
 import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;

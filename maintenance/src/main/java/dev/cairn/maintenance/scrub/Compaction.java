@@ -1,9 +1,9 @@
 package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.block.Threads;
-import dev.cairn.block.Worker;
 import dev.cairn.transaction.client.MountClient;
+import dev.cairn.util.Threads;
+import dev.cairn.util.Worker;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;

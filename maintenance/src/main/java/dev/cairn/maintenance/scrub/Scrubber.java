@@ -2,7 +2,6 @@ package dev.cairn.maintenance.scrub;
 
 import dev.cairn.block.BadBlock;
 import dev.cairn.block.DeviceException;
-import dev.cairn.block.Worker;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.link.Link;
 import dev.cairn.linux.FileNames;
@@ -21,6 +20,7 @@ import dev.cairn.text.Json;
 import dev.cairn.text.Redaction;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.client.MountClient;
+import dev.cairn.util.Worker;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;

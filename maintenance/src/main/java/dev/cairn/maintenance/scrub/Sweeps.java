@@ -1,10 +1,10 @@
 package dev.cairn.maintenance.scrub;
 
-import dev.cairn.block.Threads;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
 import dev.cairn.proto.SweepStep;
 import dev.cairn.proto.Swept;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;

@@ -2,7 +2,6 @@ package dev.cairn.maintenance.scrub;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.Extent;
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Keys;
@@ -11,6 +10,7 @@ import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.run.KeySearch;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.List;
 import java.util.NavigableMap;

@@ -1,6 +1,6 @@
 package dev.cairn.node.cli;
 
-import dev.cairn.block.Container;
+import dev.cairn.util.Container;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

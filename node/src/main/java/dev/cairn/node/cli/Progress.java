@@ -1,6 +1,6 @@
 package dev.cairn.node.cli;
 
-import dev.cairn.block.Threads;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.time.Duration;

@@ -1,10 +1,10 @@
 package dev.cairn.node.config;
 
-import dev.cairn.block.AtomicFile;
-import dev.cairn.block.Container;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.MountTable;
 import dev.cairn.quorum.journal.FileTree;
+import dev.cairn.util.AtomicFile;
+import dev.cairn.util.Container;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;

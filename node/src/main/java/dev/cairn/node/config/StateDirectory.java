@@ -1,12 +1,12 @@
 package dev.cairn.node.config;
 
-import dev.cairn.block.AtomicFile;
-import dev.cairn.block.Poll;
 import dev.cairn.linux.ProcFiles;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.proto.RunningNode;
 import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.text.Json;
+import dev.cairn.util.AtomicFile;
+import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;

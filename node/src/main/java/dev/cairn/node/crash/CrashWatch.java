@@ -1,6 +1,5 @@
 package dev.cairn.node.crash;
 
-import dev.cairn.block.Worker;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.crash.RecordSchedule.Activity;
@@ -12,6 +11,7 @@ import dev.cairn.proto.RunRecord;
 import dev.cairn.text.Json;
 import dev.cairn.text.Reason;
 import dev.cairn.transaction.mount.MountStatus.Durability;
+import dev.cairn.util.Worker;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;

@@ -1,9 +1,9 @@
 package dev.cairn.node.crash;
 
-import dev.cairn.block.AtomicFile;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.RunRecord;
+import dev.cairn.util.AtomicFile;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;

@@ -1,9 +1,6 @@
 package dev.cairn.node.heartbeat;
 
 import dev.cairn.block.Formats;
-import dev.cairn.block.Poll;
-import dev.cairn.block.Threads;
-import dev.cairn.block.Worker;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.cluster.ClusterView;
 import dev.cairn.node.cluster.ClusterView.ServerAnswer;
@@ -29,6 +26,9 @@ import dev.cairn.quorum.access.NodeService;
 import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.text.Ages;
 import dev.cairn.transaction.mount.MountStatus;
+import dev.cairn.util.Poll;
+import dev.cairn.util.Threads;
+import dev.cairn.util.Worker;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;

@@ -1,6 +1,5 @@
 package dev.cairn.node.heartbeat;
 
-import dev.cairn.block.Threads;
 import dev.cairn.node.cluster.CommittedMirrors;
 import dev.cairn.node.cluster.CommittedTiers;
 import dev.cairn.node.status.Condition;
@@ -16,6 +15,7 @@ import dev.cairn.tier.health.CommittedTier;
 import dev.cairn.tier.health.TierFinding;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.items.Items;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;

@@ -1,8 +1,5 @@
 package dev.cairn.node.host;
 
-import dev.cairn.block.Container;
-import dev.cairn.block.Threads;
-import dev.cairn.block.Worker;
 import dev.cairn.linux.HeldMount;
 import dev.cairn.linux.MountNamespaces;
 import dev.cairn.linux.MountTable.Entry;
@@ -15,6 +12,9 @@ import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.text.Printable;
 import dev.cairn.text.Reason;
 import dev.cairn.text.Redaction;
+import dev.cairn.util.Container;
+import dev.cairn.util.Threads;
+import dev.cairn.util.Worker;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

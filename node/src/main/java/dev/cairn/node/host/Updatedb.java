@@ -1,6 +1,6 @@
 package dev.cairn.node.host;
 
-import dev.cairn.block.AtomicFile;
+import dev.cairn.util.AtomicFile;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

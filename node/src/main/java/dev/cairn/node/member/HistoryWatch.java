@@ -2,7 +2,6 @@ package dev.cairn.node.member;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.block.VolumeLabels;
-import dev.cairn.block.Worker;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.status.Condition;
@@ -20,6 +19,7 @@ import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.history.HistoryText;
 import dev.cairn.replication.map.Availability;
+import dev.cairn.util.Worker;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;

@@ -1,9 +1,9 @@
 package dev.cairn.node.member;
 
-import dev.cairn.block.Crc;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.Secret;
 import dev.cairn.text.ConfigText;
+import dev.cairn.util.Crc;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.nio.BufferUnderflowException;

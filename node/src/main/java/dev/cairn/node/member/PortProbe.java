@@ -1,6 +1,5 @@
 package dev.cairn.node.member;
 
-import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkService;
@@ -8,6 +7,7 @@ import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.PortsProbed;
 import dev.cairn.proto.PortsProbed.Port;
 import dev.cairn.proto.ProbePorts;
+import dev.cairn.util.Poll;
 import io.netty.util.NetUtil;
 import java.io.IOException;
 import java.net.InetAddress;

@@ -1,6 +1,5 @@
 package dev.cairn.node.notify;
 
-import dev.cairn.block.Worker;
 import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.config.Advice;
@@ -16,6 +15,7 @@ import dev.cairn.proto.NotifierState;
 import dev.cairn.text.Json;
 import dev.cairn.text.Reason;
 import dev.cairn.text.Redaction;
+import dev.cairn.util.Worker;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

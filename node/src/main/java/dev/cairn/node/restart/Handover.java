@@ -1,6 +1,5 @@
 package dev.cairn.node.restart;
 
-import dev.cairn.block.AtomicFile;
 import dev.cairn.block.Formats;
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.linux.TrustedPath;
@@ -8,6 +7,7 @@ import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.proto.SavedNode;
+import dev.cairn.util.AtomicFile;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;

@@ -1,7 +1,7 @@
 package dev.cairn.node.restart;
 
-import dev.cairn.block.Poll;
 import dev.cairn.linux.BlockedThreads;
+import dev.cairn.util.Poll;
 import java.time.Duration;
 import java.util.Optional;
 import org.jspecify.annotations.NullMarked;

@@ -1,10 +1,10 @@
 package dev.cairn.node.restart;
 
-import dev.cairn.block.Poll;
 import dev.cairn.linux.DiskCalls;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ProcessCalls;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

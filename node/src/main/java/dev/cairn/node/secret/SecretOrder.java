@@ -1,6 +1,5 @@
 package dev.cairn.node.secret;
 
-import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.Link;
@@ -18,6 +17,7 @@ import dev.cairn.proto.SecretConfirmed;
 import dev.cairn.proto.SecretRequest;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;

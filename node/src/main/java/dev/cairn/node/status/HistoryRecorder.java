@@ -1,8 +1,8 @@
 package dev.cairn.node.status;
 
-import dev.cairn.block.Worker;
 import dev.cairn.proto.HistoryReport;
 import dev.cairn.proto.Space;
+import dev.cairn.util.Worker;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;

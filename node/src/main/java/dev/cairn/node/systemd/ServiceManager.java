@@ -1,10 +1,10 @@
 package dev.cairn.node.systemd;
 
-import dev.cairn.block.Poll;
-import dev.cairn.block.Worker;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.config.Advice;
+import dev.cairn.util.Poll;
+import dev.cairn.util.Worker;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;

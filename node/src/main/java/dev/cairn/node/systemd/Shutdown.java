@@ -1,7 +1,7 @@
 package dev.cairn.node.systemd;
 
-import dev.cairn.block.Poll;
 import dev.cairn.linux.ProcFiles;
+import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

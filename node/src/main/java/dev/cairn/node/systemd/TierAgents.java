@@ -1,9 +1,9 @@
 package dev.cairn.node.systemd;
 
-import dev.cairn.block.Worker;
 import dev.cairn.node.cluster.CommittedTiers;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.volume.LocalVolume;
+import dev.cairn.util.Worker;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashSet;

@@ -1,6 +1,5 @@
 package dev.cairn.node.volume;
 
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.TreeUsage;
 import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.fuse.calls.FailedWriteBacks;
@@ -21,6 +20,7 @@ import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.mount.MountStatus;
 import dev.cairn.transaction.mount.Operation;
+import dev.cairn.util.Threads;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;

@@ -1,6 +1,5 @@
 package dev.cairn.node.volume;
 
-import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.link.Keyring;
@@ -24,6 +23,7 @@ import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.access.SlotDoor;
 import dev.cairn.quorum.journal.JournalException;
+import dev.cairn.util.Poll;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -1,7 +1,6 @@
 package dev.cairn.quorum.access;
 
 import com.google.protobuf.InvalidProtocolBufferException;
-import dev.cairn.block.Worker;
 import dev.cairn.link.DeviceService;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.Link;
@@ -22,6 +21,7 @@ import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.util.Worker;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;

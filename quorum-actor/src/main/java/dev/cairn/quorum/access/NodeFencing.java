@@ -1,13 +1,13 @@
 package dev.cairn.quorum.access;
 
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.block.Threads;
 import dev.cairn.link.ReaderFilter;
 import dev.cairn.proto.Introduce;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.quorum.server.decision.Incarnations;
 import dev.cairn.quorum.state.SlotId;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;

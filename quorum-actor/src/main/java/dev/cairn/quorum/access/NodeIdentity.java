@@ -1,12 +1,12 @@
 package dev.cairn.quorum.access;
 
-import dev.cairn.block.Container;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.proto.SlotNode;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.quorum.server.decision.Incarnations;
 import dev.cairn.quorum.state.SlotId;
+import dev.cairn.util.Container;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;

@@ -1,6 +1,6 @@
 package dev.cairn.quorum.access;
 
-import dev.cairn.block.Container;
+import dev.cairn.util.Container;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

@@ -2,7 +2,6 @@ package dev.cairn.quorum.access;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
-import dev.cairn.block.Worker;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkException;
@@ -15,6 +14,7 @@ import dev.cairn.quorum.SlotChange;
 import dev.cairn.quorum.Termination;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.quorum.server.ServerStatus.Phase;
+import dev.cairn.util.Worker;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;

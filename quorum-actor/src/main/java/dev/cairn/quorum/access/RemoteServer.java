@@ -2,7 +2,6 @@ package dev.cairn.quorum.access;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.CallingThread;
-import dev.cairn.block.Threads;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.Link;
 import dev.cairn.link.LinkClient;
@@ -14,6 +13,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
+import dev.cairn.util.Threads;
 import java.net.InetSocketAddress;
 import java.util.HashMap;
 import java.util.List;

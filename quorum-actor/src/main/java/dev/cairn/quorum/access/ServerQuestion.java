@@ -2,8 +2,6 @@ package dev.cairn.quorum.access;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
-import dev.cairn.block.Poll;
-import dev.cairn.block.Threads;
 import dev.cairn.proto.ClientKeys;
 import dev.cairn.proto.ClientsReport;
 import dev.cairn.proto.CopiesReport;
@@ -35,6 +33,8 @@ import dev.cairn.quorum.journal.Ropes;
 import dev.cairn.quorum.server.core.ServerCore;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.Total;
+import dev.cairn.util.Poll;
+import dev.cairn.util.Threads;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.List;

@@ -1,8 +1,8 @@
 package dev.cairn.quorum.journal;
 
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.block.Threads;
 import dev.cairn.quorum.journal.SlotCore.Holding;
+import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;

@@ -2,8 +2,8 @@ package dev.cairn.quorum.journal;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.sun.nio.file.ExtendedOpenOption;
-import dev.cairn.block.Crc;
 import dev.cairn.proto.JournalEntry;
+import dev.cairn.util.Crc;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;

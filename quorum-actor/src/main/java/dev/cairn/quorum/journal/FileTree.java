@@ -1,7 +1,7 @@
 package dev.cairn.quorum.journal;
 
-import dev.cairn.block.AtomicFile;
-import dev.cairn.block.Threads;
+import dev.cairn.util.AtomicFile;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;

@@ -1,11 +1,11 @@
 package dev.cairn.quorum.journal;
 
 import dev.cairn.block.BlockDevice;
-import dev.cairn.block.Crc;
 import dev.cairn.proto.Format1Entry;
 import dev.cairn.proto.JournalAppend;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.JournalReply;
+import dev.cairn.util.Crc;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;

@@ -1,10 +1,10 @@
 package dev.cairn.quorum.journal;
 
 import com.google.protobuf.MessageLite;
-import dev.cairn.block.AtomicFile;
-import dev.cairn.block.Threads;
 import dev.cairn.proto.JournalImage;
 import dev.cairn.proto.JournalReply;
+import dev.cairn.util.AtomicFile;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;

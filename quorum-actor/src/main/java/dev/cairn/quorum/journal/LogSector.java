@@ -1,8 +1,8 @@
 package dev.cairn.quorum.journal;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.block.Crc;
 import dev.cairn.block.MetadataBlock;
+import dev.cairn.util.Crc;
 import java.nio.ByteBuffer;
 import java.util.Optional;
 

@@ -1,6 +1,6 @@
 package dev.cairn.quorum.journal;
 
-import dev.cairn.block.Poll;
+import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.function.BooleanSupplier;

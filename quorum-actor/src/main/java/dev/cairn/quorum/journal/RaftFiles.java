@@ -1,11 +1,11 @@
 package dev.cairn.quorum.journal;
 
 import com.google.protobuf.CodedInputStream;
-import dev.cairn.block.Crc;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.quorum.journal.JournalException.Damaged;
 import dev.cairn.quorum.journal.SlotCore.Holding;
+import dev.cairn.util.Crc;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;

@@ -1,8 +1,8 @@
 package dev.cairn.quorum.journal;
 
 import dev.cairn.block.SlotTable;
-import dev.cairn.block.Threads;
 import dev.cairn.link.Secret;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;

@@ -2,13 +2,13 @@ package dev.cairn.quorum.journal;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
-import dev.cairn.block.Threads;
 import dev.cairn.proto.JournalDeleteSnapshots;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.JournalReply;
 import dev.cairn.proto.JournalSaveSnapshot;
 import dev.cairn.proto.JournalSnapshot;
 import dev.cairn.proto.PersistedObject;
+import dev.cairn.util.Threads;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;

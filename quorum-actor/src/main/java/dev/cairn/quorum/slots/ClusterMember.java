@@ -2,13 +2,13 @@ package dev.cairn.quorum.slots;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.block.Threads;
-import dev.cairn.block.Worker;
 import dev.cairn.link.Secret;
 import dev.cairn.quorum.Termination;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.journal.JournalExtension;
 import dev.cairn.quorum.server.ServerEntity;
+import dev.cairn.util.Threads;
+import dev.cairn.util.Worker;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;

@@ -2,8 +2,6 @@ package dev.cairn.quorum.slots;
 
 import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.block.Threads;
-import dev.cairn.block.Worker;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.link.Secret;
@@ -18,6 +16,8 @@ import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.server.ServerStatus.Phase;
+import dev.cairn.util.Threads;
+import dev.cairn.util.Worker;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;

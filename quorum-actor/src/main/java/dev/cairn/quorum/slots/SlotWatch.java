@@ -2,7 +2,6 @@ package dev.cairn.quorum.slots;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
-import dev.cairn.block.Worker;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.SlotNode;
@@ -11,6 +10,7 @@ import dev.cairn.quorum.access.Neighbours;
 import dev.cairn.quorum.access.NodeService;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.state.SlotId;
+import dev.cairn.util.Worker;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;

@@ -2,9 +2,9 @@ package dev.cairn.quorum.access;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.block.Container;
 import dev.cairn.linux.MountTable;
 import dev.cairn.quorum.server.decision.Incarnations;
+import dev.cairn.util.Container;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -3,8 +3,8 @@ package dev.cairn.quorum.journal;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.cairn.block.Crc;
 import dev.cairn.proto.JournalImage;
+import dev.cairn.util.Crc;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;

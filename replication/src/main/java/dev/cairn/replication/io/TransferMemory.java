@@ -1,6 +1,6 @@
 package dev.cairn.replication.io;
 
-import dev.cairn.block.DirectBuffers;
+import dev.cairn.util.DirectBuffers;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import java.lang.foreign.MemorySegment;

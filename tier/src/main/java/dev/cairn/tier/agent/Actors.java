@@ -1,8 +1,8 @@
 package dev.cairn.tier.agent;
 
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.block.Threads;
 import dev.cairn.tier.Core;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Optional;

@@ -6,7 +6,6 @@ import static java.nio.file.StandardOpenOption.CREATE;
 import static java.nio.file.StandardOpenOption.CREATE_NEW;
 import static java.nio.file.StandardOpenOption.WRITE;
 
-import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Acls;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.FileNames;
@@ -25,6 +24,7 @@ import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.StoreException;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.ByteBuffer;

@@ -1,6 +1,5 @@
 package dev.cairn.tier.stage;
 
-import dev.cairn.block.Threads;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.TierCopy;
@@ -9,6 +8,7 @@ import dev.cairn.tier.TierFile;
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.Stores;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.HashMap;

@@ -2,8 +2,8 @@ package dev.cairn.tier.store;
 
 import static dev.cairn.tier.store.ObjectStore.PART_BYTES;
 
-import dev.cairn.block.Threads;
 import dev.cairn.tier.store.ObjectStore.Contents;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.lang.foreign.Arena;

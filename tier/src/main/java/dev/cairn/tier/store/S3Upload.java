@@ -3,8 +3,8 @@ package dev.cairn.tier.store;
 import static dev.cairn.tier.store.ObjectStore.PART_BYTES;
 
 import com.google.protobuf.UnsafeByteOperations;
-import dev.cairn.block.Threads;
 import dev.cairn.tier.store.StoreException.Kind;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

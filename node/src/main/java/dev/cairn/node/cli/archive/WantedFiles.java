@@ -1,7 +1,6 @@
 package dev.cairn.node.cli.archive;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.block.Threads;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.node.cli.CommandFailure;
@@ -19,6 +18,7 @@ import dev.cairn.text.Reason;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.stage.BulkThaw;
 import dev.cairn.transaction.Errno;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.block.Container;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.config.Advice;
@@ -8,6 +7,7 @@ import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.member.MemberFile;
+import dev.cairn.util.Container;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.block.Poll;
 import dev.cairn.linux.ProcessCalls;
 import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.cli.Cairn;
@@ -19,6 +18,7 @@ import dev.cairn.node.status.NodeStatus;
 import dev.cairn.node.stopped.Format1Conversion;
 import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.proto.MountsSeen;
+import dev.cairn.util.Poll;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.block.Threads;
 import dev.cairn.linux.MountCalls;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.CommandFailure;
@@ -10,6 +9,7 @@ import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
+import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

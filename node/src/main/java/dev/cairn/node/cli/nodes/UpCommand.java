@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.block.Container;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DiskIdentity;
 import dev.cairn.block.DiskSearch;
@@ -27,6 +26,7 @@ import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.planner.Spread;
+import dev.cairn.util.Container;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;

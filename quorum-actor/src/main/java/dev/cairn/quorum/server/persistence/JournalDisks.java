@@ -1,8 +1,8 @@
 package dev.cairn.quorum.server.persistence;
 
-import dev.cairn.block.Threads;
 import dev.cairn.replication.io.DeviceDirectory;
 import dev.cairn.replication.io.Waiting;
+import dev.cairn.util.Threads;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;

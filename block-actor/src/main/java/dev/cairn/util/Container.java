@@ -1,4 +1,4 @@
-package dev.cairn.block;
+package dev.cairn.util;
 
 import dev.cairn.linux.MountTable;
 import dev.cairn.linux.ProcFiles;

@@ -1,4 +1,4 @@
-package dev.cairn.block;
+package dev.cairn.util;
 
 import java.io.IOException;
 import java.nio.channels.FileChannel;

@@ -1,4 +1,4 @@
-package dev.cairn.block;
+package dev.cairn.util;
 
 import static org.assertj.core.api.Assertions.assertThat;
 

@@ -1,4 +1,4 @@
-package dev.cairn.block;
+package dev.cairn.util;
 
 import java.nio.ByteBuffer;
 import java.util.zip.CRC32C;

@@ -1,4 +1,4 @@
-package dev.cairn.block;
+package dev.cairn.util;
 
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.buffer.PooledByteBufAllocator;

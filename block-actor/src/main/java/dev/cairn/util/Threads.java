@@ -1,4 +1,4 @@
-package dev.cairn.block;
+package dev.cairn.util;
 
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
