@@ -5,7 +5,7 @@
   <modelVersion>4.0.0</modelVersion>
   <parent><groupId>dev.cairn</groupId><artifactId>cairn-parent</artifactId><version>0.8.0</version></parent>
   <artifactId>maintenance</artifactId>
-  <description>The scrub of a running volume, and the repair of a stopped one.</description>
+  <description>The scrub and compaction of a running volume, and the repair of a stopped one.</description>
   <dependencies>
     <dependency><groupId>dev.cairn</groupId><artifactId>tier</artifactId></dependency>
     <dependency><groupId>dev.cairn</groupId><artifactId>quorum-actor</artifactId></dependency>

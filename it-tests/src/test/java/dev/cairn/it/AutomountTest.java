@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.MountTable;
-import dev.cairn.maintenance.compare.TreeWalk;
+import dev.cairn.trees.tree.TreeWalk;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

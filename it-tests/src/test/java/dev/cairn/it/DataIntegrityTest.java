@@ -26,7 +26,7 @@ import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.maintenance.scrub.Compaction;
+import dev.cairn.maintenance.compaction.Compaction;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.proto.CompactionRound;
 import dev.cairn.proto.Manifest;

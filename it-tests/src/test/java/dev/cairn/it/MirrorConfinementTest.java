@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.block.TestSeeds;
-import dev.cairn.maintenance.mirror.MirrorVolume;
 import dev.cairn.proto.FileMetadata;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
+import dev.cairn.trees.mirror.MirrorVolume;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;

@@ -3,9 +3,9 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.cairn.maintenance.mirror.PullObserver;
 import dev.cairn.proto.MirrorPulled;
 import dev.cairn.text.Json;
+import dev.cairn.trees.mirror.PullObserver;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.stream.Stream;

@@ -3,7 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.TestSeeds;
-import dev.cairn.maintenance.mirror.PullObserver;
+import dev.cairn.trees.mirror.PullObserver;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

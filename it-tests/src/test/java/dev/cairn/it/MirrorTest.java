@@ -3,12 +3,12 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.cairn.maintenance.compare.Comparison;
-import dev.cairn.maintenance.mirror.MirrorVerification;
-import dev.cairn.maintenance.mirror.MirrorVolume;
-import dev.cairn.maintenance.mirror.PullObserver;
 import dev.cairn.proto.MirrorPulled;
 import dev.cairn.text.Json;
+import dev.cairn.trees.compare.Comparison;
+import dev.cairn.trees.mirror.MirrorVerification;
+import dev.cairn.trees.mirror.MirrorVolume;
+import dev.cairn.trees.mirror.PullObserver;
 import java.io.FilterOutputStream;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -36,6 +36,7 @@ class ModuleMapTest {
                 .layer("quorum").definedBy("dev.cairn.quorum..")
                 .layer("text").definedBy("dev.cairn.text..")
                 .layer("tier").definedBy("dev.cairn.tier..")
+                .layer("trees").definedBy("dev.cairn.trees..")
                 .layer("maintenance").definedBy("dev.cairn.maintenance..")
                 .layer("node").definedBy("dev.cairn.node..")
                 .whereLayer("node").mayNotBeAccessedByAnyLayer()
@@ -49,6 +50,8 @@ class ModuleMapTest {
                 .whereLayer("fuse").mayOnlyAccessLayers("proto", "linux", "block", "allocator", "replication", "transaction", "filesystem")
                 .whereLayer("text").mayOnlyAccessLayers("proto", "linux", "block")
                 .whereLayer("tier").mayOnlyAccessLayers("proto", "linux", "block", "transaction", "filesystem", "fuse", "text")
+                .whereLayer("trees").mayOnlyAccessLayers("proto", "linux", "transaction", "filesystem", "fuse", "text", "tier")
+                .whereLayer("trees").mayOnlyBeAccessedByLayers("node")
                 .whereLayer("quorum").mayOnlyAccessLayers("proto", "block", "link", "allocator", "replication", "transaction")
                 .check(classes);
     }
@@ -142,9 +145,9 @@ class ModuleMapTest {
     }
 
     @Test
-    void the_scrub_uses_the_volume_without_the_bridge() {
-        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.maintenance.scrub").should().dependOnClassesThat()
-                .resideInAPackage("dev.cairn.fuse..").check(classes);
+    void scrub_and_compaction_use_the_volume_without_the_bridge() {
+        ArchRuleDefinition.noClasses().that().resideInAnyPackage("dev.cairn.maintenance.scrub", "dev.cairn.maintenance.compaction")
+                .should().dependOnClassesThat().resideInAPackage("dev.cairn.fuse..").check(classes);
     }
 
     /// These are public for the packages of their module. They store items without keeping the others in step.

@@ -8,7 +8,7 @@ import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.admin.Pages;
 import dev.cairn.it.stress.RandomWrites;
-import dev.cairn.maintenance.scrub.SimulatedCompactor;
+import dev.cairn.maintenance.compaction.SimulatedCompactor;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.tier.SteppedAgent;

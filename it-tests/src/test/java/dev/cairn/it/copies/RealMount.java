@@ -11,7 +11,7 @@ import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
 import dev.cairn.filesystem.SummaryRule;
 import dev.cairn.filesystem.client.AwaitedOperation;
-import dev.cairn.maintenance.scrub.SimulatedCompactor;
+import dev.cairn.maintenance.compaction.SimulatedCompactor;
 import dev.cairn.maintenance.scrub.SimulatedScrubber;
 import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.replication.io.CopyWorker;

@@ -53,19 +53,19 @@ import java.util.stream.IntStream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// What the scrub looks at: the live volume, or one snapshot ([#inOrNull]). `cairn status` shows its waits under the name "scrub".
-final class ScrubView {
+/// What the scrub and compaction look at: the live volume, or one snapshot ([#inOrNull]). `cairn status` names its waits "scrub".
+public final class ScrubView {
     private static final Logger LOG = LoggerFactory.getLogger(ScrubView.class);
     private static final String NAME = "scrub";
     private static final Duration LOOK_AGAIN = Duration.ofMillis(10);
 
     private record ReaderKey(int device, IoPriority priority) {}
 
-    final BooleanSupplier readOnly;
+    public final BooleanSupplier readOnly;
     /// 0: the live volume.
     final int snapshotNr;
     /// Common to all views of a mount.
-    final KeySearch files;
+    public final KeySearch files;
     private final VolumeClient client;
     private final Submitter mount;
     private final Supplier<MountStatus> status;
@@ -76,14 +76,14 @@ final class ScrubView {
     private final ReadTx snapshot;
     private final long openedByRid;
 
-    ScrubView(MountClient mount, BooleanSupplier readOnly) {
+    public ScrubView(MountClient mount, BooleanSupplier readOnly) {
         this(mount, mount::status, mount.reading(), Waiting.SYSTEM, readOnly, threadForEachDevice());
     }
 
     /// A view that reads on its caller's thread.
     ///
     /// @param reading see [MountClient#reading]
-    ScrubView(Submitter mount, Supplier<MountStatus> status, ChunkIo reading, Waiting time, BooleanSupplier readOnly) {
+    public ScrubView(Submitter mount, Supplier<MountStatus> status, ChunkIo reading, Waiting time, BooleanSupplier readOnly) {
         this(mount, status, reading, time, readOnly, _ -> new DiskReader(Runnable::run));
     }
 
@@ -159,7 +159,7 @@ final class ScrubView {
     }
 
     /// From now on only a write that has begun may finish. Other operations throw [CancellationException].
-    void close() {
+    public void close() {
         closed.set(true);
     }
 
@@ -169,7 +169,7 @@ final class ScrubView {
         if (failure != null) throw new IllegalStateException(failure);
     }
 
-    <T> T get(Function<ReadTx, T> body) {
+    public <T> T get(Function<ReadTx, T> body) {
         try {
             return snapshot == null ? client.run(NAME, Hold.READ, null, body) : body.apply(snapshot);
         } catch (CommittedItems.Unreadable e) {
@@ -181,7 +181,7 @@ final class ScrubView {
     /// What is committed, for a long look without locks.
     ///
     /// @param newest on all mounts; a block that cannot be read is damaged then, and not freed by a merge
-    ReadTx committed(boolean newest) {
+    public ReadTx committed(boolean newest) {
         return snapshot != null ? snapshot : get(tx -> new SnapshotTx(newest ? tx.committed().salvaging() : tx.committed(),
                 newest ? tx.horizon() : 0, null, tx.space(), 0, tx.format()));
     }
@@ -194,7 +194,7 @@ final class ScrubView {
         time.park(pause.toNanos());
     }
 
-    MountChunks chunks() {
+    public MountChunks chunks() {
         return mount.chunks();
     }
 
@@ -253,7 +253,7 @@ final class ScrubView {
 
     /// Carries out and releases a plan of [Scrubbing#planRead] in a class of background work. Each commit waits for a plan's pin, so
     /// the read waits for the throttle without it. Only bytes that their checksums do not prove are read again in the usual way.
-    String read(DataPlan plan, MemorySegment into, IoPriority priority) {
+    public String read(DataPlan plan, MemorySegment into, IoPriority priority) {
         var part = Scrubbing.part(plan).orElse(null);
         if (part == null) return read(plan, into);
         plan.release();
@@ -291,7 +291,8 @@ final class ScrubView {
     /// ones. Nothing moves while commits fail, because other mounts could not get the file's lock back.
     ///
     /// @param write a new plan, which may come to cover only the beginning of the range of `read`
-    boolean move(DataPlan read, DataPlan write, MemorySegment contents, Predicate<DataPlan> acceptable) throws DeviceException {
+    public boolean move(DataPlan read, DataPlan write, MemorySegment contents, Predicate<DataPlan> acceptable)
+            throws DeviceException {
         return commits() && rewrite(read, write, contents, plan -> acceptable.test(plan) && keepsProtection(read, plan));
     }
 
@@ -319,7 +320,7 @@ final class ScrubView {
     }
 
     /// See [Scrubbing#moveUnwritten]. Returns how many blocks have moved, or have to stay as in [#move].
-    long moveUnwritten(long ino, Mapping part) {
+    public long moveUnwritten(long ino, Mapping part) {
         if (!commits()) return part.count();
         return client.run(NAME, OperationKind.REWRITE.hold(), null, tx -> Scrubbing.moveUnwritten(tx, ino, part));
     }

@@ -8,7 +8,7 @@ import dev.cairn.fuse.calls.MountParking;
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.Transport;
-import dev.cairn.maintenance.scrub.Compaction;
+import dev.cairn.maintenance.compaction.Compaction;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.proto.NodeSummary;

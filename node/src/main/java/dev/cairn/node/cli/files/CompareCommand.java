@@ -2,11 +2,11 @@ package dev.cairn.node.cli.files;
 
 import dev.cairn.linux.Capability;
 import dev.cairn.linux.HeldFile;
-import dev.cairn.maintenance.compare.Comparison;
-import dev.cairn.maintenance.compare.TreeScan;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.TreesCompared;
 import dev.cairn.text.Bytes;
+import dev.cairn.trees.compare.Comparison;
+import dev.cairn.trees.compare.TreeScan;
 import java.io.IOException;
 import java.nio.file.Path;
 import org.jspecify.annotations.NullMarked;

@@ -1,7 +1,5 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.maintenance.compare.Comparison;
-import dev.cairn.maintenance.compare.TreePaths;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
@@ -10,6 +8,8 @@ import dev.cairn.proto.TreesCompared;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Printable;
 import dev.cairn.text.Reason;
+import dev.cairn.trees.compare.Comparison;
+import dev.cairn.trees.tree.TreePaths;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;

@@ -1,16 +1,16 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.maintenance.mirror.MirrorRules;
-import dev.cairn.maintenance.mirror.MirrorTarget;
-import dev.cairn.maintenance.mirror.MirrorVolume;
-import dev.cairn.maintenance.mirror.Pull;
-import dev.cairn.maintenance.mirror.SourceAddress;
 import dev.cairn.node.cli.Rate;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.cli.VolumePath;
 import dev.cairn.proto.MirrorPulled;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Reason;
+import dev.cairn.trees.mirror.MirrorRules;
+import dev.cairn.trees.mirror.MirrorTarget;
+import dev.cairn.trees.mirror.MirrorVolume;
+import dev.cairn.trees.mirror.Pull;
+import dev.cairn.trees.mirror.SourceAddress;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,7 +1,5 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.maintenance.mirror.Promotion;
-import dev.cairn.maintenance.restore.RestorePlan;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.MirrorMoment;
 import dev.cairn.proto.RestoreStep;
@@ -9,6 +7,8 @@ import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.text.Bytes;
 import dev.cairn.transaction.Total;
+import dev.cairn.trees.mirror.Promotion;
+import dev.cairn.trees.restore.RestorePlan;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;

@@ -3,11 +3,11 @@ package dev.cairn.node.cli.files;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import dev.cairn.linux.FileNames;
-import dev.cairn.maintenance.mirror.SourceAddress;
-import dev.cairn.maintenance.mirror.SourceLink;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.text.Printable;
 import dev.cairn.text.Reason;
+import dev.cairn.trees.mirror.SourceAddress;
+import dev.cairn.trees.mirror.SourceLink;
 import dev.cairn.util.Threads;
 import java.io.FilterInputStream;
 import java.io.IOException;

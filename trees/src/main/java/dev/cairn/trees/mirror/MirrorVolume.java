@@ -1,0 +1,239 @@
+package dev.cairn.trees.mirror;
+
+import dev.cairn.filesystem.client.Snapshots;
+import dev.cairn.fuse.admin.Pages;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.Libc;
+import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.DiffSnapshots;
+import dev.cairn.proto.DiffSnapshotsReply;
+import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.HiddenXattrs;
+import dev.cairn.proto.InoPath;
+import dev.cairn.proto.MirrorRecord;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.StatVolumeReply;
+import dev.cairn.proto.SyncMount;
+import dev.cairn.transaction.SnapshotKind;
+import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.trees.tree.FileHandle;
+import dev.cairn.trees.tree.TreePaths;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Predicate;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/// A mounted volume as either side of a mirror uses it: snapshots, their diff, and the records of its mirrors.
+@NullMarked
+public final class MirrorVolume implements AutoCloseable {
+    interface Visitor<T> {
+        void accept(T value) throws IOException;
+    }
+
+    interface PathTest {
+        boolean test(String path) throws IOException;
+    }
+
+    final Path root;
+    final FileHandle live;
+    private final StatVolumeReply identity;
+
+    /// @param root the mount point
+    public MirrorVolume(Path root) throws IOException {
+        this.root = root;
+        live = new FileHandle(root, Libc.O_RDONLY);
+        identity = live.statVolume();
+    }
+
+    long fsid() {
+        return identity.getFsid();
+    }
+
+    /// Makes all changes durable. It also fails after a loss of which another program's sync was told.
+    void sync() throws IOException {
+        live.ask(AdminRequest.newBuilder().setSyncMount(SyncMount.getDefaultInstance()));
+        if (live.statVolume().getRid() != identity.getRid()) {
+            throw new IOException("the mount has registered anew, and may have lost changes: repeat the command");
+        }
+    }
+
+    /// For a command that changes the volume, and for its dry run.
+    public void requireWritable() throws IOException {
+        if (Files.getFileStore(root).isReadOnly()) {
+            throw new IOException(root + " is mounted read-only: use a writable mount");
+        }
+    }
+
+    long freeBytes() {
+        return root.toFile().getUsableSpace();
+    }
+
+    static void forEachPage(FileHandle handle, AdminRequest.Builder first, Visitor<AdminReply> visitor) throws IOException {
+        for (var request = first.build(); request != null; ) {
+            var page = handle.ask(request.toBuilder());
+            visitor.accept(page);
+            request = Pages.next(request, page);
+        }
+    }
+
+    /// Returns the first of an inode's paths from the volume's root that passes the test, or null.
+    static @Nullable String findPath(FileHandle view, long ino, PathTest wanted) throws IOException {
+        var question = InoPath.newBuilder().setIno(ino);
+        while (true) {
+            var reply = view.call(AdminRequest.newBuilder().setInoPath(question));
+            if (reply.getErrno() != Libc.ESTALE && reply.getErrno() != Libc.ENOENT) {
+                FileHandle.require(-reply.getErrno());
+            }
+            var found = reply.getInoPath();
+            if (!found.getFound()) {
+                return null;
+            }
+            if (wanted.test(TreePaths.text(found.getPath()))) {
+                return TreePaths.text(found.getPath());
+            }
+            question.setAfterDir(found.getDir()).setAfterPos(found.getPos());
+        }
+    }
+
+    /// Oldest first.
+    List<SnapshotInfo> snapshots() throws IOException {
+        var all = new ArrayList<SnapshotInfo>();
+        forEachPage(live, AdminRequest.newBuilder().setGetSnapshots(GetSnapshots.getDefaultInstance()),
+                page -> all.addAll(page.getSnapshots().getSnapshotsList()));
+        return all;
+    }
+
+    int newestSnapshotNr() throws IOException {
+        return snapshots().stream().mapToInt(SnapshotInfo::getNr).max().orElse(0);
+    }
+
+    public @Nullable SnapshotInfo snapshot(String name) throws IOException {
+        return snapshots().stream().filter(info -> info.getName().equals(name)).findFirst().orElse(null);
+    }
+
+    /// Why this snapshot could not be made now. The result is empty if it could, or if it exists.
+    String snapshotObstacle(String name) throws IOException {
+        var question = GetSnapshots.newBuilder().setName(name).setWantedName(name);
+        var found = live.ask(AdminRequest.newBuilder().setGetSnapshots(question)).getSnapshots();
+        return found.getSnapshotsCount() > 0 ? "" : found.getObstacle();
+    }
+
+    SnapshotInfo createSnapshot(String name) throws IOException {
+        return change(ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)));
+    }
+
+    void deleteSnapshot(String name) throws IOException {
+        change(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name)));
+    }
+
+    /// Tells compaction and tiers that a target's snapshots stay. A server before version 0.8 refuses, which only leaves them waiting.
+    void endPulls(String mirror) throws IOException {
+        live.ask(AdminRequest.newBuilder().setChangeSnapshots(ChangeSnapshots.newBuilder().setEndMirror(mirror)));
+    }
+
+    private SnapshotInfo change(ChangeSnapshots.Builder change) throws IOException {
+        var changed = live.ask(AdminRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
+        if (!changed.getRefused().isEmpty()) {
+            throw new IOException(changed.getRefused());
+        }
+        return changed.getSnapshot();
+    }
+
+    Path snapshotsDirectory() throws IOException {
+        var dir = root.resolve(Snapshots.DIRECTORY);
+        try (var held = HeldFile.open(dir)) {
+            if (held.status().ino() != SnapshotNodes.DIRECTORY_ST_INO) {
+                throw new IOException(dir + " does not show snapshots: rename the file that has this name");
+            }
+        }
+        return dir;
+    }
+
+    /// Damaged metadata ends the diff, so that it never counts as a deletion.
+    void diff(DiffSnapshots.Builder question, String path, Visitor<DiffSnapshotsReply.Row> visitor) throws IOException {
+        TreePaths.names(path).forEach(name -> question.addPath(TreePaths.bytes(name)));
+        try (var dir = new FileHandle(snapshotsDirectory(), Libc.O_RDONLY)) {
+            forEachPage(dir, AdminRequest.newBuilder().setDiffSnapshots(question), page -> {
+                if (page.getDiffSnapshots().getByInode() != question.getByInode()) {
+                    throw new IOException("the node is older than the command: run 'cairn restart DIR'");
+                }
+                for (var row : page.getDiffSnapshots().getRowsList()) {
+                    if (row.getWhat() == DiffSnapshotsReply.What.UNREADABLE) {
+                        throw new IOException("the metadata of %s is damaged: see 'cairn check DIR'"
+                                .formatted(row.hasPath() ? TreePaths.shown(TreePaths.text(row.getPath())) : "some files"));
+                    }
+                    visitor.accept(row);
+                }
+            });
+        }
+    }
+
+    public List<MirrorRecord> records() throws IOException {
+        return recordsIn(root);
+    }
+
+    /// @param dir the root of the volume or of a snapshot
+    static List<MirrorRecord> recordsIn(Path dir) throws IOException {
+        var records = new ArrayList<MirrorRecord>();
+        try (var held = HeldFile.open(dir); var handle = new FileHandle(dir, Libc.O_RDONLY)) {
+            forEachPage(handle, AdminRequest.newBuilder().setHiddenXattrs(HiddenXattrs.getDefaultInstance()), page -> {
+                for (var name : page.getHiddenXattrs().getNamesList()) {
+                    var value = MirrorRules.isRecord(name.toStringUtf8()) ? held.xattr(name.toStringUtf8()) : null;
+                    if (value != null) {
+                        records.add(MirrorRecord.parseFrom(value));
+                    }
+                }
+            });
+        }
+        return records;
+    }
+
+    /// A record must not outlast a loss of the work that it reports, so that work is made durable first.
+    void save(MirrorRecord record) throws IOException {
+        sync();
+        write(record, ByteBuffer.wrap(record.toByteArray()));
+    }
+
+    private void write(MirrorRecord record, @Nullable ByteBuffer value) throws IOException {
+        try (var held = HeldFile.open(root)) {
+            held.setXattr(MirrorRules.xattrOf(record), value);
+        }
+        sync();
+    }
+
+    void deleteSourceSnapshots(String name, Predicate<SnapshotInfo> isKept) throws IOException {
+        for (var snapshot : snapshots()) {
+            if (SnapshotKind.MIRROR_BASE.includes(snapshot, name) && !isKept.test(snapshot)) {
+                deleteSnapshot(snapshot.getName());
+            }
+        }
+    }
+
+    /// A source loses the mirror's snapshots. A target keeps its files and snapshots.
+    public void forget(MirrorRecord record) throws IOException {
+        if (MirrorRules.isTarget(record)) {
+            try (var staging = new StagingArea(this, record.getDir())) {
+                staging.lock();
+                staging.clear();
+                staging.clearComparison();
+                endPulls(record.getName());
+                write(record, null);
+            }
+        } else {
+            deleteSourceSnapshots(record.getName(), _ -> false);
+            write(record, null);
+        }
+    }
+
+    @Override
+    public void close() {
+        live.close();
+    }
+}

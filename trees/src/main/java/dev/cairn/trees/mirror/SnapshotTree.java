@@ -1,0 +1,65 @@
+package dev.cairn.trees.mirror;
+
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.Libc;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.trees.tree.ConfinedTree;
+import dev.cairn.trees.tree.FileHandle;
+import dev.cairn.trees.tree.TreePaths;
+import java.io.IOException;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/// One directory of a snapshot, held open.
+@NullMarked
+final class SnapshotTree implements AutoCloseable {
+    final SnapshotInfo info;
+    /// From the volume's root.
+    final String path;
+    final HeldFile top;
+    final FileHandle view;
+    private final MirrorVolume volume;
+
+    SnapshotTree(MirrorVolume volume, SnapshotInfo info, String path) throws IOException {
+        this.volume = volume;
+        this.info = info;
+        this.path = path;
+        try (var root = HeldFile.open(volume.snapshotsDirectory().resolve(info.getName())); var tree = new ConfinedTree(root)) {
+            top = tree.open(path, HeldFile.DIRECTORY);
+        }
+        view = new FileHandle(top.path(), Libc.O_RDONLY);
+    }
+
+    long ino() {
+        return SnapshotNodes.ino(top.status().ino());
+    }
+
+    /// All files of a deleted snapshot look unreadable, and nobody should be told to delete them for that.
+    void requireExists() throws IOException {
+        if (volume.snapshot(info.getName()) == null) {
+            throw new IOException("snapshot " + info.getName() + " was deleted during the pull: pull again");
+        }
+    }
+
+    /// Turns a path from the volume's root into one of this tree. Null if it is not in the tree.
+    @Nullable String inside(String fromRoot) {
+        return TreePaths.relative(Namespace.TIERS_HOME, fromRoot) != null ? null : TreePaths.relative(path, fromRoot);
+    }
+
+    /// Returns one of the inode's names in this tree that passes the test, or null.
+    @Nullable String findName(long ino, MirrorVolume.PathTest wanted) throws IOException {
+        var found = MirrorVolume.findPath(view, ino, fromRoot -> {
+            var name = inside(fromRoot);
+            return name != null && wanted.test(name);
+        });
+        return found == null ? null : inside(found);
+    }
+
+    @Override
+    public void close() {
+        view.close();
+        top.close();
+    }
+}

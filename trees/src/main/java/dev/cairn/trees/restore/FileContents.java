@@ -1,0 +1,144 @@
+package dev.cairn.trees.restore;
+
+import dev.cairn.filesystem.ContentsStamp;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.fuse.admin.Pages;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.MapExtents;
+import dev.cairn.proto.RestoreOffline;
+import dev.cairn.proto.StatMore;
+import dev.cairn.proto.StatMoreReply;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.SnapshotNodes;
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.function.LongConsumer;
+import org.jspecify.annotations.NullMarked;
+
+/// Compares and copies the contents of regular files.
+@NullMarked
+final class FileContents {
+    private static final long STEP_BYTES = 16 << 20;
+
+    private FileContents() {}
+
+    static StatMoreReply statMore(HeldFile file) throws IOException {
+        return ask(file, AdminRequest.newBuilder().setStatMore(StatMore.getDefaultInstance()).build()).getStatMore();
+    }
+
+    static AdminReply ask(HeldFile file, AdminRequest request) throws IOException {
+        return require(AdminIoctl.call(file.path(), request));
+    }
+
+    static AdminReply require(AdminReply reply) throws IOException {
+        if (reply.getErrno() != 0) {
+            throw failure(reply.getErrno());
+        }
+        return reply;
+    }
+
+    static IOException failure(int errno) {
+        return switch (Errno.of(errno)) {
+            case ENOSYS -> throw new RestoreAborted("this machine's node is older than the command: run 'cairn restart DIR' first");
+            case ENOLINK -> throw new RestoreAborted("a machine does not say which files it has open: 'cairn status' names it");
+            default -> new IOException(HeldFile.reason(errno));
+        };
+    }
+
+    /// Only what can be opened can be asked. The volume itself refuses the change of any other retained file.
+    static boolean isRetained(HeldFile live) throws IOException {
+        return (live.isDirectory() || live.status().type() == HeldFile.REGULAR) && Files.isReadable(live.path())
+                && statMore(live).getRetained() != 0;
+    }
+
+    /// Whether [#copy] only refers to the copy in a tier.
+    static boolean staysOffline(HeldFile saved) throws IOException {
+        return askOffline(saved, RestoreOffline.newBuilder());
+    }
+
+    private static boolean askOffline(HeldFile saved, RestoreOffline.Builder question) throws IOException {
+        if (statMore(saved).getOfflineBlocks() == 0) {
+            return false;
+        }
+        var reply = AdminIoctl.call(saved.path(), AdminRequest.newBuilder().setRestoreOffline(question).build());
+        if (reply.getErrno() == Errno.ENODATA.number()) {
+            return false;
+        }
+        require(reply);
+        return true;
+    }
+
+    /// What the file counts for quotas.
+    static long allocatedBytes(HeldFile file) throws IOException {
+        var stat = statMore(file);
+        return (stat.getOnlineBlocks() + stat.getOfflineBlocks()) * Sizes.BLOCK_BYTES;
+    }
+
+    static boolean isSameInode(HeldFile saved, HeldFile live) {
+        return SnapshotNodes.ino(saved.status().ino()) == live.status().ino();
+    }
+
+    /// `punch-offline` moves no time, and shows only in the number of blocks.
+    static boolean isUntouched(HeldFile saved, HeldFile live) {
+        var then = saved.status();
+        var now = live.status();
+        return isSameInode(saved, live) && then.ctime().equals(now.ctime()) && then.mtime().equals(now.mtime())
+                && then.bytes() == now.bytes() && then.sectors() == now.sectors();
+    }
+
+    /// For two files of any one type. A symbolic link can be read only by its name.
+    static boolean areEqual(HeldFile saved, Path savedName, HeldFile live, Path liveName) throws IOException {
+        return switch (saved.status().type()) {
+            case HeldFile.REGULAR -> areEqual(saved, live);
+            case HeldFile.SYMLINK -> isSameInode(saved, live) || Files.readSymbolicLink(savedName).equals(Files.readSymbolicLink(liveName));
+            default -> saved.status().rdev() == live.status().rdev();
+        };
+    }
+
+    /// The data_version of an inode answers without a read, and so without a recall. Otherwise size and time prove nothing, but only
+    /// files that agree in them are worth a comparison: an earlier restore has made those.
+    static boolean areEqual(HeldFile saved, HeldFile live) throws IOException {
+        if (saved.status().bytes() != live.status().bytes() || !Files.isReadable(live.path())) {
+            return false;
+        }
+        if (isSameInode(saved, live)) {
+            return !ContentsStamp.of(statMore(live)).hasChangedSince(ContentsStamp.of(statMore(saved)));
+        }
+        return saved.status().mtime().equals(live.status().mtime())
+                && (askOffline(saved, RestoreOffline.newBuilder().setEqualIno(live.status().ino()))
+                        || Files.mismatch(saved.path(), live.path()) < 0);
+    }
+
+    /// Holes stay holes, and offline files stay offline.
+    static void copy(HeldFile saved, HeldFile empty, LongConsumer copiedBytes) throws IOException {
+        long size = saved.status().bytes();
+        try (var from = FileChannel.open(saved.path()); var to = new RandomAccessFile(empty.path().toFile(), "rw")) {
+            if (askOffline(saved, RestoreOffline.newBuilder().setIntoIno(empty.status().ino()))) {
+                return;
+            }
+            var request = AdminRequest.newBuilder().setMapExtents(MapExtents.getDefaultInstance()).build();
+            while (request != null) {
+                var page = ask(saved, request);
+                for (var extent : page.getMapExtents().getRowsList()) {
+                    long end = extent.getUnwritten() ? 0 : Math.min(size, (extent.getLogical() + extent.getCount()) * Sizes.BLOCK_BYTES);
+                    for (long at = extent.getLogical() * Sizes.BLOCK_BYTES; at < end; ) {
+                        long bytes = from.transferTo(at, Math.min(STEP_BYTES, end - at), to.getChannel().position(at));
+                        if (bytes <= 0) {
+                            throw new IOException("the snapshot's file ends at byte " + at + " of " + size);
+                        }
+                        at += bytes;
+                        copiedBytes.accept(bytes);
+                    }
+                }
+                request = Pages.next(request, page);
+            }
+            to.setLength(size);
+        }
+    }
+}

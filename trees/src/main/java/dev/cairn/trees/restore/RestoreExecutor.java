@@ -1,0 +1,345 @@
+package dev.cairn.trees.restore;
+
+import dev.cairn.filesystem.Keys;
+import dev.cairn.filesystem.repair.SortedStore;
+import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.linux.FileNames;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.TreeCalls;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.RestoreGuard;
+import dev.cairn.proto.RestoreStep;
+import dev.cairn.proto.RestoreStep.Action;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.items.Key;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.UUID;
+import java.util.stream.Stream;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/// Carries out a plan. A name is made only where there is none, and names are removed and attributes set only under a
+/// [RestoreGuard], which the volume checks in the same operation. A guard belongs to a thread of the kernel, so this must not run on a
+/// virtual one.
+@NullMarked
+public final class RestoreExecutor {
+    static final String OPEN = "a program has it open for writing: stop the program, and run the restore again";
+    private static final String CHANGED = "it has changed since the plan, and stays as it is: look at it, and run the restore again";
+
+    public interface Listener {
+        void done(RestoreStep step);
+
+        void copied(long bytes);
+
+        /// The caller's rights do not reach to all attributes of this file.
+        void lacksRights(Path path);
+
+        /// The restore goes on with the next step.
+        void failed(Path path, String why);
+    }
+
+    private interface Work {
+        void run(RestoreStep step) throws IOException;
+    }
+
+    private final RestorePlan plan;
+    private final FileAttributes attributes;
+    private final int undoNr;
+    private final Listener listener;
+    /// The names that stay against the plan.
+    private final SortedStore leftAlone;
+    /// By inode, the ctime that an earlier step has given it.
+    private final SortedStore ownCtimes;
+    /// By directory, the hash of its attributes since an earlier step has restricted it.
+    private final SortedStore ownHashes;
+    private int guardFd;
+    private boolean hasFailed;
+
+    /// @param undoNr a snapshot that was made after the plan, or 0
+    public RestoreExecutor(RestorePlan plan, int undoNr, Listener listener) {
+        this.plan = plan;
+        this.undoNr = undoNr;
+        this.listener = listener;
+        attributes = plan.attributes;
+        leftAlone = plan.scratch.get();
+        ownCtimes = plan.scratch.get();
+        ownHashes = plan.scratch.get();
+    }
+
+    /// @param readable any live directory that the caller can open
+    public void run(Path readable) throws IOException {
+        guardFd = Libc.open(FileNames.text(readable), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        require(guardFd);
+        try {
+            if (!Files.getAttribute(Path.of("/proc/self/fd/" + guardFd), "unix:dev")
+                    .equals(Files.getAttribute(plan.live.root.path(), "unix:dev"))) {
+                throw new IOException(readable + " has been replaced since the plan: run the restore again");
+            }
+            plan.forEach(step -> attempt(step, this::delete), step -> {
+                // Without a snapshot, a file that could not be restored may have its last good copy under a newer name.
+                boolean keeps = step.getAction() == Action.DELETE && undoNr == 0 && hasFailed && !plan.removesFirst()
+                        && EntryNames.databaseOf(RestorePlan.name(step)).isEmpty();
+                if (keeps) {
+                    listener.done(step.toBuilder().setAction(Action.KEEP).build());
+                    leaveAlone(step);
+                } else if (attempt(step, this::perform)) {
+                    listener.done(step);
+                }
+            });
+        } finally {
+            Libc.close(guardFd);
+        }
+    }
+
+    private boolean attempt(RestoreStep step, Work work) {
+        var name = RestorePlan.name(step);
+        boolean changesName = step.getAction() == Action.CREATE || step.getAction() == Action.REPLACE || step.getAction() == Action.DELETE;
+        if (step.getAction() == Action.REPLACE && isLeftAlone(step.getDir(), name)) {
+            return false;
+        }
+        try {
+            if (changesName && Stream.concat(EntryNames.databaseOf(name).stream(), EntryNames.logsOf(name).stream())
+                    .anyMatch(other -> isLeftAlone(step.getDir(), other))) {
+                throw new IOException("a database and its log belong together, and the other one was not restored");
+            }
+            work.run(step);
+            return true;
+        } catch (IOException e) {
+            leaveAlone(step);
+            listener.failed(RestorePlan.path(step), RestorePlan.reason(e));
+            return false;
+        }
+    }
+
+    private void leaveAlone(RestoreStep step) {
+        hasFailed = true;
+        leftAlone.put(key(step.getDir(), RestorePlan.name(step)), new byte[0]);
+    }
+
+    private boolean isLeftAlone(long dir, Path name) {
+        return hasFailed && leftAlone.get(key(dir, name)) != null;
+    }
+
+    private static Key key(long dir, Path name) {
+        var hash = UUID.nameUUIDFromBytes(FileNames.bytes(name));
+        return new Key((byte) 0, dir, (byte) 0, hash.getMostSignificantBits(), hash.getLeastSignificantBits());
+    }
+
+    private void perform(RestoreStep step) throws IOException {
+        switch (step.getAction()) {
+            case CREATE, REPLACE -> create(step);
+            case UPDATE -> update(step);
+            case DELETE -> delete(step);
+            case MOVE -> move(step);
+            case FINISH -> finish(step);
+            case SKIP, CONFLICT, UNRECOGNIZED -> leaveAlone(step);
+            case KEEP -> { }
+        }
+    }
+
+    private HeldFile saved(RestoreStep step) throws IOException {
+        var saved = plan.saved.enter(step.getSavedDir()).child(RestorePlan.name(step));
+        if (saved == null) {
+            throw new IOException("the snapshot has been deleted");
+        }
+        return saved;
+    }
+
+    private void create(RestoreStep step) throws IOException {
+        var dir = plan.live.enter(step.getDir());
+        var name = RestorePlan.name(step);
+        try (var saved = saved(step); var _ = attributes.unlock(dir)) {
+            if (!saved.isDirectory()) {
+                createFile(step, dir, saved);
+                return;
+            }
+            if (EntryNames.has(dir, name)) {
+                throw new IOException(CHANGED);
+            }
+            try (var made = dir.make(name, HeldFile.DIRECTORY, 0)) {
+                plan.live.put(-step.getSavedIno(), step.getDir(), name, made.status().ino());
+                if (!attributes.applyProject(plan.saved.enter(step.getSavedDir()), saved, made)) {
+                    listener.lacksRights(RestorePlan.path(step));
+                }
+            }
+        }
+    }
+
+    /// The file is complete before it gets its name. A commit flushes earlier writes first, so that also holds after a crash.
+    private void createFile(RestoreStep step, HeldFile dir, HeldFile saved) throws IOException {
+        var name = RestorePlan.name(step);
+        var temporary = EntryNames.newTemporary(name);
+        long linked = plan.links.liveIno(step.getSavedIno());
+        int type = saved.status().type();
+        try (var file = linked != 0 ? plan.live.open(linked)
+                : type != HeldFile.SYMLINK ? dir.make(temporary, type, saved.status().rdev())
+                : dir.makeSymlink(temporary, Files.readSymbolicLink(plan.saved.enter(step.getSavedDir()).path().resolve(name)))) {
+            if (linked != 0) {
+                file.link(dir, temporary);
+            } else {
+                if (type == HeldFile.REGULAR) {
+                    var _ = attributes.unlock(file);
+                    FileContents.copy(saved, file, listener::copied);
+                }
+                attributes.apply(saved, file);
+            }
+            if (step.getAction() == Action.REPLACE && !plan.removesFirst()) {
+                remove(step, dir, temporary);
+            } else {
+                require(TreeCalls.rename(dir.path().resolve(temporary), dir.path().resolve(name), false));
+            }
+            plan.links.pair(saved, file, step.getDir(), name);
+            if (linked != 0) {
+                noteOwnChange(file, file.status());
+            }
+        } finally {
+            Files.deleteIfExists(dir.path().resolve(temporary));
+        }
+    }
+
+    private void delete(RestoreStep step) throws IOException {
+        var dir = plan.live.enter(step.getDir());
+        if (step.getAction() == Action.REPLACE || EntryNames.has(dir, RestorePlan.name(step))) {
+            try (var _ = attributes.unlock(dir)) {
+                remove(step, dir, null);
+            }
+        }
+    }
+
+    /// The only place that destroys a file.
+    private void remove(RestoreStep step, HeldFile dir, @Nullable Path replacement) throws IOException {
+        try (var live = asPlanned(step, dir)) {
+            var ctime = plannedCtime(step);
+            guard(RestoreGuard.newBuilder().setDir(dir.status().ino()).setName(step.getName()).setIno(step.getIno())
+                    .setCtimeSec(ctime.getEpochSecond()).setCtimeNsec(ctime.getNano()).setSnapshotNr(undoNr));
+            var path = dir.path().resolve(RestorePlan.name(step));
+            require(replacement == null ? TreeCalls.remove(path, live.isDirectory())
+                    : TreeCalls.rename(dir.path().resolve(replacement), path, true));
+            if (!live.isDirectory() && live.status().links() > 1) {
+                noteOwnChange(live, live.status());
+            }
+        }
+    }
+
+    private void guard(RestoreGuard.Builder guard) throws IOException {
+        var reply = AdminIoctl.call(guardFd, plan.scope.root(), AdminRequest.newBuilder().setRestoreGuard(guard).build());
+        require(-reply.getErrno());
+    }
+
+    private HeldFile asPlanned(RestoreStep step, HeldFile dir) throws IOException {
+        var live = dir.child(RestorePlan.name(step));
+        if (live != null && isAsPlanned(step, live)) {
+            return live;
+        }
+        try (live) {
+            throw new IOException(CHANGED);
+        }
+    }
+
+    private boolean isAsPlanned(RestoreStep step, HeldFile live) throws IOException {
+        return live.status().ino() == step.getIno() && (live.isDirectory() ? attributes.hash(live) == plannedHash(step)
+                : live.status().ctime().toInstant().equals(plannedCtime(step)));
+    }
+
+    private int plannedHash(RestoreStep step) {
+        byte[] own = ownHashes.get(Keys.inode(step.getIno()));
+        return own == null ? step.getAttributesHash() : ByteBuffer.wrap(own).getInt();
+    }
+
+    private Instant plannedCtime(RestoreStep step) {
+        byte[] own = ownCtimes.get(Keys.inode(step.getIno()));
+        return own == null ? Instant.ofEpochSecond(step.getCtimeSec(), step.getCtimeNsec())
+                : Instant.parse(new String(own, StandardCharsets.US_ASCII));
+    }
+
+    /// @param expected has the size and mtime that the file has unless somebody has written it
+    private void noteOwnChange(HeldFile file, HeldFile.Status expected) throws IOException {
+        var now = file.currentStatus();
+        if (now.mtime().equals(expected.mtime()) && now.bytes() == expected.bytes()) {
+            ownCtimes.put(Keys.inode(now.ino()), now.ctime().toInstant().toString().getBytes(StandardCharsets.US_ASCII));
+        }
+    }
+
+    /// The guard comes before the comparison with the plan, so no change can fall between the two.
+    private void update(RestoreStep step) throws IOException {
+        guard(RestoreGuard.newBuilder().setOfAttributes(true).setIno(step.getIno()));
+        try (var saved = saved(step); var live = asPlanned(step, plan.live.enter(step.getDir()))) {
+            if (step.getOpens() && step.getAction() == Action.UPDATE) {
+                attributes.restrict(saved, live);
+                try (var restricted = plan.live.open(step.getIno())) {
+                    var hash = ByteBuffer.allocate(Integer.BYTES).putInt(attributes.hash(restricted));
+                    ownHashes.put(Keys.inode(step.getIno()), hash.array());
+                }
+            } else {
+                attributes.apply(saved, live);
+                noteOwnChange(live, saved.status());
+            }
+        } finally {
+            guard(RestoreGuard.newBuilder());
+        }
+    }
+
+    private void move(RestoreStep step) throws IOException {
+        var source = plan.live.of(step.getIno());
+        plan.live.remove(step.getIno());
+        var to = plan.live.enter(step.getDir());
+        try (var from = plan.live.open(source.dir()); var live = FileLocations.open(from, source)) {
+            if (!isAsPlanned(step, live)) {
+                throw new IOException(CHANGED);
+            }
+            try (var _ = attributes.unlock(from); var _ = attributes.unlock(to); var _ = attributes.unlock(live)) {
+                require(TreeCalls.rename(from.path().resolve(source.name()), to.path().resolve(RestorePlan.name(step)), false));
+            }
+            plan.live.put(step.getDir(), RestorePlan.name(step), live);
+            noteOwnChange(live, live.status());
+        }
+    }
+
+    /// A new directory stays private until it is complete, and an existing one admits more users only then.
+    private void finish(RestoreStep step) throws IOException {
+        if (isLeftAlone(step.getDir(), RestorePlan.name(step))) {
+            return;
+        }
+        long id = step.getIno() != 0 ? step.getIno() : -step.getSavedIno();
+        try (var saved = saved(step); var dir = plan.live.open(id)) {
+            if (plan.scope.deletes() && plan.undo == null) {
+                EntryNames.forEach(dir, name -> {
+                    if (!isLeftAlone(id, name) && Files.notExists(saved.path().resolve(name), LinkOption.NOFOLLOW_LINKS)) {
+                        listener.failed(RestorePlan.path(step).resolve(name), "it stays, because the plan did not name it for deletion");
+                    }
+                });
+            }
+            if (step.getIno() == 0) {
+                attributes.apply(saved, dir);
+            } else if (step.getOpens()) {
+                var exposed = new NewerFiles(attributes).firstUnprotected(saved, dir);
+                if (exposed.isPresent()) {
+                    throw new IOException("its earlier rights could let more users reach the newer " + FileNames.text(exposed.get())
+                            + ", so it stays restricted: move that away, and run the restore again");
+                }
+                update(step);
+            } else if (attributes.mayChange(dir) && !dir.status().mtime().equals(saved.status().mtime())) {
+                dir.setTimes(saved.status().atime().toInstant(), saved.status().mtime().toInstant());
+            }
+        }
+    }
+
+    static void require(int answer) throws IOException {
+        if (answer < 0) {
+            throw switch (Errno.of(-answer)) {
+                case ECANCELED, EEXIST, ENOENT, ESTALE, EISDIR, ENOTDIR -> new IOException(CHANGED);
+                case ENOTEMPTY -> new IOException("files in it stay");
+                case ETXTBSY -> new IOException(OPEN);
+                case ENODATA -> throw new RestoreAborted("the snapshot for its undo has been deleted: run the restore again");
+                default -> FileContents.failure(-answer);
+            };
+        }
+    }
+}

@@ -1,0 +1,153 @@
+package dev.cairn.trees.restore;
+
+import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.filesystem.repair.SortedStore;
+import dev.cairn.linux.FileNames;
+import dev.cairn.proto.RestoreStep;
+import dev.cairn.proto.RestoreStep.Action;
+import dev.cairn.text.Reason;
+import dev.cairn.transaction.items.Key;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
+import java.util.function.Supplier;
+import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
+
+/// All steps of one restore, in a scratch file. The dry run prints them, and the restore carries them out.
+@NullMarked
+public final class RestorePlan implements AutoCloseable {
+    /// @param snapshot      the snapshot's root
+    /// @param names         lead from both roots to what is restored
+    /// @param allowsMissing the snapshot need not have the path
+    /// @param undone        the earlier restore to whose changes this one is limited
+    public record Scope(Path snapshot, Path root, List<Path> names, boolean deletes, boolean allowsMissing, @Nullable Scope undone) {
+        public Scope(Path snapshot, Path root, List<Path> names, boolean deletes, boolean allowsMissing) {
+            this(snapshot, root, names, deletes, allowsMissing, null);
+        }
+
+        /// What takes this restore back, together with the missing directories that it has made above its path.
+        ///
+        /// @param before the root of the snapshot that this restore has made first
+        public Scope undo(Path before) {
+            int depth = 0;
+            for (var dir = before; depth < names.size() && Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS); depth++) {
+                dir = dir.resolve(names.get(depth));
+            }
+            return new Scope(before, root, names.subList(0, depth), true, true, this);
+        }
+    }
+
+    /// In the order of execution. EMPTIED deletes the directories from which TREE has moved something back. The logs of databases come
+    /// after FILES, so that they can stay if their database does.
+    enum Phase { PROBLEMS, TREE, FILES, LOGS, NEWER, EMPTIED, FINISH }
+
+    final Scope scope;
+    final FileLocations saved;
+    final FileLocations live;
+    final HardLinks links;
+    final FileAttributes attributes;
+    final Supplier<SortedStore> scratch;
+    final @Nullable UndoRule undo;
+    boolean knowsWriters = true;
+    boolean leavesPath;
+    private final SortedStore steps;
+    private long count;
+    private boolean removesFirst;
+
+    public RestorePlan(Scope scope, Supplier<SortedStore> scratch) throws IOException {
+        this.scope = scope;
+        this.scratch = scratch;
+        saved = new FileLocations(scope.snapshot, scratch.get());
+        live = new FileLocations(scope.root, scratch.get());
+        links = new HardLinks(scratch, live);
+        attributes = new FileAttributes(saved.root);
+        steps = scratch.get();
+        undo = scope.undone == null ? null : new UndoRule(this, scope.undone);
+    }
+
+    void add(Phase phase, RestoreStep.Builder step) {
+        steps.put(key(phase, count++), step.build().toByteArray());
+    }
+
+    private static Key key(Phase phase, long number) {
+        return new Key((byte) phase.ordinal(), number, (byte) 0, 0, 0);
+    }
+
+    /// False if an older node could not say which files are open.
+    public boolean knowsWriters() {
+        return knowsWriters;
+    }
+
+    /// Whether something is renamed into or out of the restored path.
+    public boolean leavesPath() {
+        return leavesPath;
+    }
+
+    /// For a quota that has no room for two versions: what is deleted or replaced goes before any file is made.
+    public void removeFirst() {
+        removesFirst = true;
+    }
+
+    public boolean removesFirst() {
+        return removesFirst;
+    }
+
+    /// @param earlyRemoval gets each REPLACE beforehand, if the plan [#removesFirst]
+    public void forEach(Consumer<RestoreStep> earlyRemoval, Consumer<RestoreStep> visitor) {
+        if (!removesFirst) {
+            forEach(_ -> true, visitor, Phase.values());
+            return;
+        }
+        forEach(_ -> true, visitor, Phase.PROBLEMS);
+        forEach(step -> step.getAction() == Action.REPLACE, earlyRemoval, Phase.FILES, Phase.LOGS);
+        forEach(_ -> true, visitor, Phase.NEWER, Phase.TREE, Phase.EMPTIED, Phase.FILES, Phase.LOGS, Phase.FINISH);
+    }
+
+    private void forEach(Predicate<RestoreStep> wanted, Consumer<RestoreStep> visitor, Phase... phases) {
+        for (var phase : phases) {
+            steps.forEach(key(phase, 0), key(phase, Long.MAX_VALUE), key -> {
+                var step = parse(steps.get(key));
+                if (wanted.test(step)) {
+                    // The walk may have found an intact name of the file only later.
+                    visitor.accept(links.liveIno(step.getSavedIno()) == 0 ? step : step.toBuilder().clearCopyBytes().clearAdded().build());
+                }
+            });
+        }
+    }
+
+    static RestoreStep parse(byte[] step) {
+        try {
+            return RestoreStep.parseFrom(step);
+        } catch (InvalidProtocolBufferException e) {
+            throw new UncheckedIOException("the scratch file of the restore is damaged", e);
+        }
+    }
+
+    public static Path path(RestoreStep step) {
+        return FileNames.path(step.getPath().toByteArray());
+    }
+
+    static Path name(RestoreStep step) {
+        return FileNames.path(step.getName().toByteArray());
+    }
+
+    /// A restore reaches files through descriptors, whose paths would tell the reader nothing.
+    static String reason(IOException why) {
+        return Reason.of(why).replaceFirst("(?s).*/proc/self/fd/.*?: ", "");
+    }
+
+    @Override
+    public void close() {
+        saved.close();
+        live.close();
+        if (undo != null) {
+            undo.close();
+        }
+    }
+}
