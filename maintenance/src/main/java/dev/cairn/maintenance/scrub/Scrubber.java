@@ -202,7 +202,8 @@ public final class Scrubber implements AutoCloseable {
         switch (block) {
             case BadBlock.OfRun run -> suspectRuns.add(run);
             case BadBlock.OfFile(long ino, long offset, var what) -> {
-                // In a snapshot a repair leaves the block as it is, so every read meets it again. The text names its place on the device.
+                // A snapshot's bad block stays bad after a repair, so each read reports it again. Such a report is a duplicate if
+                // it has the same description, which includes the block's address. A repaired live block is a new suspect.
                 boolean isKnown = damage.values().stream().filter(one -> one.getKind() == Damage.Kind.DATA_BLOCK)
                         .filter(one -> one.getIno() == ino && one.getOffset() == offset)
                         .anyMatch(one -> one.getSnapshot() == 0 ? !isRepaired(one) : one.getWhat().equals(what));

@@ -39,7 +39,7 @@ final class Gaps {
         shortestUnits = length == Length.ANY ? 1 : Math.ceilDiv(Math.min(LONG_PLACE_BYTES, spread.chunkBytes() / 4), Room.UNIT_BYTES);
     }
 
-    /// How many gaps may give up their places at once.
+    /// How many gaps one step of the planner may cut out of their chunks. Each cut adds two entries to the map, whose size is limited.
     static long countMax(ChunkMap map) {
         return Math.min(COUNT_MAX, (FURTHER_PIECES_MAX + CHUNKS_PER_DEVICE_MAX * map.devices().size() - map.chunkCount()) / 2);
     }

@@ -108,7 +108,8 @@ public final class Occupancy {
     }
 
     private CompactionCandidates candidates(int snapshotCount) {
-        // The first chunk never gives up its place, and a read of an unreachable one would wait.
+        // Two kinds of chunk are not worth emptying. The chunk at block 0 keeps its disk space even when it is empty. And moving
+        // data out of a chunk with too few reachable copies would block the compaction until a disk returns.
         return candidates.computeIfAbsent(snapshotCount, _ -> new CompactionCandidates(occupied.stream()
                 .filter(chunk -> chunk.blocks().start() > 0 && mayMove.test(chunk.blocks()) && Copy.areDecodable(map.copiesIn(chunk)))
                 .toList(), pools, spread, snapshotCount, occupiedBytes - usedBytes - slackBytes()));

@@ -32,12 +32,14 @@ final class PointRules {
         return cursor.getWaiting() && nowSeconds - cursor.getCaughtUpSec() > 2 * wanted.maxDelay().toSeconds();
     }
 
-    /// A chain is continued only under the same selection. In a chain of version 0.6, files that are left out may have outdated copies.
+    /// Identifies the files that the policy selects. When this value changes, the next restore point starts a new chain.
+    ///
+    /// If the policy excludes files, a chain of version 0.6 may have outdated copies of them. The suffix ends such a chain too.
     static String selection(Policy.Copying wanted) {
         return wanted.fingerprint() + (wanted.wantsAll() ? "" : "/current");
     }
 
-    /// The newest point of such a chain counts as complete and may not be, so the next one does not wait.
+    /// Recognises such a chain of version 0.6. Its newest point may wrongly count as complete, so the next point is made at once.
     static boolean mayHaveOutdatedCopies(PointState.Chain chain, Policy.Copying wanted) {
         return !wanted.wantsAll() && chain.getCopying().equals(wanted.fingerprint());
     }

@@ -43,7 +43,8 @@ public final class MirrorServer {
     public boolean serve(String served, UnaryOperator<String> advice) throws IOException {
         var keepalives = new Worker("mirror-keepalive", WatchedLink.KEEPALIVE_EVERY, this::sendKeepalive);
         try {
-            // After the greeting, the other side would record its directory as a mirror.
+            // A pull in the wrong direction must fail before the greeting. Once the pulling side has the greeting, it records its
+            // own directory as a mirror.
             requireNoMirror();
             out.send(MirrorFrame.newBuilder().setHello(MirrorFrame.Hello.newBuilder().setProtocol(FrameRules.PROTOCOL)
                     .setFsid(volume.fsid()).setServed(TreePaths.bytes(served)).setPath(TreePaths.bytes(path))

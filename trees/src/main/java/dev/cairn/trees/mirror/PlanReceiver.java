@@ -126,7 +126,10 @@ final class PlanReceiver {
         }
     }
 
-    /// @param claims from each of the target's inodes with several names to the path of the one source file that it will be
+    /// Whether the target's file at the entry's path can be updated in place. A file with hard links can stand for only one source
+    /// file, because a write changes it under all its names. So the first entry that meets the file claims its inode.
+    ///
+    /// @param claims maps each claimed inode of the target to the path of the entry that has claimed it
     private boolean canKeep(MirrorEntry entry, HeldFile file, SpillMap claims) throws IOException {
         var wanted = entry.getMetadata();
         var status = file.status();

@@ -62,9 +62,10 @@ final class ProtectionEstimator {
         tickSeconds = (double) tick.toMillis() / 1e3;
     }
 
-    /// While passes run, those that have ended stay in the backlog, as they do in the progress.
+    /// Updates how much the verifications have to read. With parity, progress is the sum of all read bytes divided by the sum of
+    /// the backlog. A finished pass stays in the first sum while other passes run, so it has to stay in the backlog too.
     ///
-    /// @param bytes by device number, what verifications read there from their beginning
+    /// @param bytes by device number, all that the pending verifications read on that device, including what they have read already
     void expectVerification(Map<Integer, Long> bytes, boolean withParity) {
         hasParity = withParity;
         if (!verifies || !withParity || bytes.isEmpty()) {
