@@ -9,7 +9,6 @@
   <dependencies>
     <dependency><groupId>dev.cairn</groupId><artifactId>tier</artifactId></dependency>
     <dependency><groupId>dev.cairn</groupId><artifactId>quorum-actor</artifactId></dependency>
-    <dependency><groupId>com.h2database</groupId><artifactId>h2-mvstore</artifactId></dependency>
     <dependency><groupId>dev.cairn</groupId><artifactId>block-actor</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
   </dependencies>
 </project>

@@ -233,7 +233,8 @@ public final class HeldFile implements AutoCloseable {
         return arena.allocateFrom(path().toString());
     }
 
-    private static int require(int answer) throws IOException {
+    /// Turns the negative errno of a system call into an exception.
+    public static int require(int answer) throws IOException {
         if (answer < 0) {
             throw new IOException(reason(-answer));
         }

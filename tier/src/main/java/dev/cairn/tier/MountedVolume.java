@@ -3,9 +3,9 @@ package dev.cairn.tier;
 import com.google.protobuf.ByteString;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.admin.FullVolume;
-import dev.cairn.fuse.admin.Pages;
 import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
@@ -34,7 +34,6 @@ import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.StatVolume;
-import dev.cairn.proto.StatVolumeReply;
 import dev.cairn.proto.TakeWaits;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.WaitsTaken;
@@ -53,7 +52,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
@@ -66,6 +64,7 @@ public final class MountedVolume implements Volume {
     public final Path root;
     private final int fd;
     private final FullVolume full;
+    final AdminClient client = this::get;
     /// 0 for the live volume.
     private final int snapshotNr;
     private volatile int format;
@@ -125,30 +124,26 @@ public final class MountedVolume implements Volume {
         return true;
     }
 
-    private StatVolumeReply stat() throws IOException {
-        return get(AdminRequest.newBuilder().setStatVolume(StatVolume.getDefaultInstance())).getStatVolume();
-    }
-
     @Override
     public String id() throws IOException {
-        return Long.toHexString(stat().getFsid());
+        return Long.toHexString(client.statVolume().getFsid());
     }
 
     /// A volume's format only rises.
     @Override
     public boolean hasFormat(int wanted) throws IOException {
-        if (format < wanted) format = stat().getFormat();
+        if (format < wanted) format = client.statVolume().getFormat();
         return format >= wanted;
     }
 
     @Override
     public long commit() throws IOException {
-        return stat().getCommittedSeq();
+        return client.statVolume().getCommittedSeq();
     }
 
     @Override
     public boolean isCompliance() throws IOException {
-        return stat().getCompliance();
+        return client.statVolume().getCompliance();
     }
 
     @Override
@@ -202,25 +197,17 @@ public final class MountedVolume implements Volume {
 
     @Override
     public List<TotalCounts> quotas() throws IOException {
-        // A page begins with the last row of the page before it.
-        var found = new LinkedHashSet<TotalCounts>();
         var all = GetTotals.newBuilder().setLimited(true).setFirst(new Total(TotalCounts.Kind.USER, 0).message())
                 .setLast(new Total(TotalCounts.Kind.XATTR, -1, -1, -1).message());
-        walk(AdminRequest.newBuilder().setGetTotals(all), page -> page.getTotalsRead().getTotalsList(), total -> {
-            if (total.hasLimits()) found.add(total.toBuilder().clearCounts().build());
-            return true;
-        });
-        return List.copyOf(found);
+        return client.totals(all, TotalCounts::hasLimits).stream().map(total -> total.toBuilder().clearCounts().build()).toList();
     }
 
     /// Goes through all pages of a list. Returns whether the visitor ended the walk.
     private <T> boolean walk(AdminRequest.Builder first, Function<AdminReply, List<T>> rows, Visitor<T> visitor) throws IOException {
-        for (var request = first.build(); request != null; ) {
-            var page = get(request.toBuilder());
+        return null != client.findPage(first, page -> {
             for (var row : rows.apply(page)) if (!visitor.visit(row)) return true;
-            request = Pages.next(request, page);
-        }
-        return false;
+            return false;
+        });
     }
 
     /// Walks all regular files, oldest contents first, and returns the first for which `test` returns true, or null.
@@ -314,20 +301,12 @@ public final class MountedVolume implements Volume {
 
     @Override
     public SnapshotList snapshots() throws IOException {
-        var all = SnapshotList.newBuilder();
-        if (hasFormat(Formats.V3)) walk(AdminRequest.newBuilder().setGetSnapshots(GetSnapshots.getDefaultInstance()), page -> List.of(page.getSnapshots()), page -> {
-            all.mergeFrom(page);
-            return true;
-        });
-        return all.build();
+        return hasFormat(Formats.V3) ? client.snapshots(GetSnapshots.newBuilder()) : SnapshotList.getDefaultInstance();
     }
 
     @Override
     public SnapshotInfo createSnapshot(String name) throws IOException {
-        var change = ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name));
-        var changed = get(AdminRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
-        if (!changed.getRefused().isEmpty()) throw new IOException(changed.getRefused());
-        return changed.getSnapshot();
+        return client.changeSnapshots(ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name))).getSnapshot();
     }
 
     @Override

@@ -33,13 +33,12 @@ record TreeReader(MountedVolume volume, Tier tier) {
 
     /// A link that is made meanwhile is a change, which a later batch tells.
     private void names(CatalogueInode.Builder inode, long links) throws IOException {
-        var ask = InoPath.newBuilder().setIno(inode.getIno()).setOnlyName(true);
-        while (inode.getIno() != MountedVolume.ROOT && inode.getNamesCount() < links) {
-            var name = volume.get(AdminRequest.newBuilder().setInoPath(ask)).getInoPath();
-            if (!name.getFound()) return;
-            inode.addNames(CatalogueName.newBuilder().setDir(name.getDir()).setName(Catalogue.text(name.getPath())));
-            ask.setAfterDir(name.getDir()).setAfterPos(name.getPos());
-        }
+        if (inode.getIno() == MountedVolume.ROOT || links == 0) return;
+        volume.client.findPage(AdminRequest.newBuilder().setInoPath(InoPath.newBuilder().setIno(inode.getIno()).setOnlyName(true)), page -> {
+            var name = page.getInoPath();
+            if (name.getFound()) inode.addNames(CatalogueName.newBuilder().setDir(name.getDir()).setName(Catalogue.text(name.getPath())));
+            return inode.getNamesCount() >= links;
+        });
     }
 
     private void xattrs(CatalogueInode.Builder inode) throws IOException {

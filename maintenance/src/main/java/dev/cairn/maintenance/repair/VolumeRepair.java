@@ -16,6 +16,7 @@ import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.tier.restore.TierCatalogues;
 import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.ScratchFile;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.run.RunScrub;

@@ -7,6 +7,7 @@ import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.Swept;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.io.ChunkIo;
+import dev.cairn.util.RateLimit;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
@@ -140,7 +141,7 @@ final class DiskPass {
             case DiskPassCore.RecordSound(var step) -> {
                 step.getSoundList().forEach(inspection::record);
                 core.recorded();
-                yield around.limit.restNanos(bytesPerSecond, stepBytes + step.getShareBytes(), stepBeganNanos, System.nanoTime());
+                yield around.limit.charge(bytesPerSecond, stepBytes + step.getShareBytes(), stepBeganNanos, System.nanoTime());
             }
         };
     }

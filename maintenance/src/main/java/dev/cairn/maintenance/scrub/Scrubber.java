@@ -20,6 +20,7 @@ import dev.cairn.text.Json;
 import dev.cairn.text.Redaction;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.client.MountClient;
+import dev.cairn.util.RateLimit;
 import dev.cairn.util.Worker;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Gauge;

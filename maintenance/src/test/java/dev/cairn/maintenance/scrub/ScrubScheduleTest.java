@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.ScrubReport;
+import dev.cairn.util.RateLimit;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -71,7 +72,7 @@ class ScrubScheduleTest {
     @Test
     void allDisksShareALimit() {
         var limit = new RateLimit(0);
-        assertThat(limit.restNanos(1000, 1000, 0, 0)).isEqualTo(1000 * MILLI);
-        assertThat(limit.restNanos(1000, 1000, 0, 0)).isEqualTo(2000 * MILLI);
+        assertThat(limit.charge(1000, 1000, 0, 0)).isEqualTo(1000 * MILLI);
+        assertThat(limit.charge(1000, 1000, 0, 0)).isEqualTo(2000 * MILLI);
     }
 }

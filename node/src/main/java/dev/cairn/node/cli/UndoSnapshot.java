@@ -3,6 +3,7 @@ package dev.cairn.node.cli;
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.client.Snapshots;
 import dev.cairn.linux.FileNames;
+import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.DiffSnapshots;
 import dev.cairn.proto.GetSnapshots;
@@ -17,7 +18,6 @@ import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.NullMarked;
@@ -86,9 +86,7 @@ public record UndoSnapshot(VolumeCommand command, VolumePath path, String name) 
     }
 
     private List<SnapshotInfo> ownAtLimit() {
-        var all = new ArrayList<SnapshotInfo>();
-        command.eachPage(askedDirectory(), request -> request.setGetSnapshots(GetSnapshots.getDefaultInstance()),
-                page -> all.addAll(page.getSnapshots().getSnapshotsList()));
+        var all = command.query(askedDirectory(), client -> client.snapshots(GetSnapshots.newBuilder())).getSnapshotsList();
         return UndoSnapshots.ownAtLimit(SnapshotInfo.newBuilder().setName(name), all);
     }
 
@@ -107,13 +105,8 @@ public record UndoSnapshot(VolumeCommand command, VolumePath path, String name) 
         }
         var question = DiffSnapshots.newBuilder().setFromNr(own.getLast().getNr());
         path.names().forEach(part -> question.addPath(ByteString.copyFrom(FileNames.bytes(part))));
-        do {
-            var page = command.ask(path.snapshots(), request -> request.setDiffSnapshots(question)).getDiffSnapshots();
-            if (page.getRowsCount() > 0) {
-                return false;
-            }
-            question.setFirstIno(page.getNextIno());
-        } while (question.getFirstIno() != 0);
-        return true;
+        var request = AdminRequest.newBuilder().setDiffSnapshots(question);
+        return command.query(path.snapshots(),
+                client -> client.findPage(request, page -> page.getDiffSnapshots().getRowsCount() > 0) == null);
     }
 }

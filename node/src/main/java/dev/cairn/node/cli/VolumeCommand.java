@@ -2,7 +2,7 @@ package dev.cairn.node.cli;
 
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
-import dev.cairn.fuse.admin.Pages;
+import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
@@ -16,14 +16,12 @@ import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
-import dev.cairn.proto.StatVolume;
 import dev.cairn.proto.StatVolumeReply;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -59,7 +57,7 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
     }
 
     public final StatMoreReply statMore(Path file) {
-        return ask(file, request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
+        return query(file, client -> client.stat(0));
     }
 
     /// Empty if the inode is gone.
@@ -75,7 +73,7 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
     }
 
     public final StatVolumeReply statVolume(Path mount) {
-        return ask(mount, request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume();
+        return query(mount, AdminClient::statVolume);
     }
 
     /// Asks for all pages of a list.
@@ -96,36 +94,37 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
     }
 
     private void pages(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page, BooleanSupplier stop) {
-        for (var request = request(first); request != null; ) {
-            var reply = ask(path, request);
+        query(path, client -> client.findPage(request(first).toBuilder(), reply -> {
             page.accept(reply);
-            request = stop.getAsBoolean() ? null : Pages.next(request, reply);
-        }
+            return stop.getAsBoolean();
+        }));
     }
 
     public final List<TotalCounts> totals(Path mount, Total first, Total last, boolean limited) {
-        var found = new ArrayList<TotalCounts>();
         var question = GetTotals.newBuilder().setFirst(first.message()).setLast(last.message()).setLimited(limited);
-        eachPage(mount, request -> request.setGetTotals(question), page -> {
-            for (var total : page.getTotalsRead().getTotalsList())
-                // A page begins with the last one of the page before it.
-                if (total.getCountsCount() > 0 && (found.isEmpty() || !Total.of(found.getLast()).equals(Total.of(total)))) found.add(total);
-        });
-        return found;
+        return query(mount, client -> client.totals(question, total -> total.getCountsCount() > 0));
     }
 
     public final SnapshotsChanged changeSnapshots(Path mount, ChangeSnapshots.Builder change) {
-        var changed = ask(mount, request -> request.setChangeSnapshots(change)).getSnapshotsChanged();
-        if (!changed.getRefused().isEmpty()) throw new CommandFailure(changed.getRefused());
-        return changed;
+        return query(mount, client -> client.changeSnapshots(change));
     }
 
     public final SnapshotList snapshots(Path mount) {
-        var all = SnapshotList.newBuilder();
         // A node of the previous release does not know the question.
-        if (statVolume(mount).getFormat() >= Formats.V3)
-            eachPage(mount, request -> request.setGetSnapshots(GetSnapshots.newBuilder().setSizes(true)), page -> all.mergeFrom(page.getSnapshots()));
-        return all.build();
+        if (statVolume(mount).getFormat() < Formats.V3) return SnapshotList.getDefaultInstance();
+        return query(mount, client -> client.snapshots(GetSnapshots.newBuilder().setSizes(true)));
+    }
+
+    interface Query<T> {
+        T run(AdminClient client) throws IOException;
+    }
+
+    final <T> T query(Path path, Query<T> query) {
+        try {
+            return query.run(request -> ask(path, request.build()));
+        } catch (IOException e) {
+            throw new CommandFailure(e.getMessage());
+        }
     }
 
     private static AdminRequest request(Consumer<AdminRequest.Builder> body) {

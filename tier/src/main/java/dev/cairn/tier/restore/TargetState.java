@@ -5,6 +5,7 @@ import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.tier.store.Catalogue;
@@ -20,7 +21,7 @@ import org.jspecify.annotations.Nullable;
 /// The target records its state in an extended attribute, because a file would make it differ from the volume.
 @NullMarked
 public final class TargetState {
-    private static final byte[] ATTRIBUTE = "user.cairn.extract".getBytes(UTF_8);
+    private static final String ATTRIBUTE = "user.cairn.extract";
 
     private TargetState() {}
 
@@ -35,22 +36,16 @@ public final class TargetState {
                         .formatted(target, recorded, state));
             }
         }
-        int answer = TreeCalls.setXattr(FileNames.bytes(target.toRealPath()), ATTRIBUTE, state.getBytes(UTF_8));
+        int answer = TreeCalls.setXattr(FileNames.bytes(target.toRealPath()), ATTRIBUTE.getBytes(UTF_8), state.getBytes(UTF_8));
         if (answer < 0 && !Extraction.NOT_POSSIBLE.contains(-answer)) {
             throw new IOException("cannot record the state in " + target + ": " + Libc.reason(-answer));
         }
     }
 
     private static @Nullable String recorded(Path target) throws IOException {
-        int fd = Libc.open(FileNames.text(target), Libc.O_RDONLY | Libc.O_CLOEXEC);
-        if (fd < 0) {
-            throw new IOException("cannot open " + target + ": " + Libc.reason(-fd));
-        }
-        try {
-            byte[] value = TreeCalls.xattr(fd, ATTRIBUTE);
-            return value == null ? null : new String(value, UTF_8);
-        } finally {
-            Libc.close(fd);
+        try (var held = HeldFile.open(target.toRealPath())) {
+            var value = held.xattr(ATTRIBUTE);
+            return value == null ? null : UTF_8.decode(value).toString();
         }
     }
 

@@ -19,6 +19,7 @@ import dev.cairn.tier.store.ObjectKeys;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.StoreException.Kind;
 import dev.cairn.tier.verify.VerifyPlan.Item;
+import dev.cairn.util.RateLimit;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -158,8 +159,8 @@ public final class Verifier {
         final Lookups lookups = new Lookups(context.store());
         /// Small files that follow each other in their pack, and come by one read.
         final List<Item> run = new ArrayList<>();
+        final RateLimit limit = new RateLimit(0);
         String lookedFor = "";
-        long chargedBytes;
 
         Step(VerifyPass.Builder pass, Settings settings) {
             this.pass = pass;
@@ -171,10 +172,9 @@ public final class Verifier {
         }
 
         void pace(long bytes) {
-            chargedBytes += bytes;
-            var due = began.plusMillis(chargedBytes * 1000 / settings.bytesPerSecond);
-            if (due.isAfter(context.clock().instant())) {
-                settings.pause.accept(Duration.between(context.clock().instant(), due));
+            long restNanos = limit.charge(settings.bytesPerSecond, bytes, 0, Duration.between(began, context.clock().instant()).toNanos());
+            if (restNanos > 0) {
+                settings.pause.accept(Duration.ofNanos(restNanos));
             }
         }
 

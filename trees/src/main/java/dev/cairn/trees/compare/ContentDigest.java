@@ -1,17 +1,16 @@
 package dev.cairn.trees.compare;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.Libcrypto;
-import dev.cairn.trees.tree.ExtentMap;
 import dev.cairn.trees.tree.FileHandle;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.NullMarked;
 
@@ -28,22 +27,14 @@ public final class ContentDigest {
 
     public static ByteString sha256(ByteBuffer bytes) {
         return ByteString.copyFrom(Libcrypto.sha256(MemorySegment.ofBuffer(bytes)).orElseGet(() -> {
-            var digest = newDigest();
+            var digest = Digests.sha256();
             digest.update(bytes);
             return digest.digest();
         }));
     }
 
-    private static MessageDigest newDigest() {
-        try {
-            return MessageDigest.getInstance("SHA-256");
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException(e);
-        }
-    }
-
     static ByteString of(FileHandle file, long size, boolean isCairn, LongConsumer readBytes) throws IOException {
-        var digest = newDigest();
+        var digest = Digests.sha256();
         var extents = isCairn && size > STEP_BYTES ? new ExtentMap(file, 0, size) : null;
         for (long offset = 0; offset < size; ) {
             if (Thread.currentThread().isInterrupted()) {

@@ -115,7 +115,7 @@ final class ChangeSender implements AutoCloseable {
         listed.putIfAbsent(to, move);
         if (from == null && what != DiffSnapshotsReply.What.CHANGED) {
             added.put(to, "");
-            if (row.getDirectory() && MirrorVolume.findPath(earlier.view, row.getIno(), _ -> true) != null) {
+            if (row.getDirectory() && earlier.view.findPath(row.getIno(), _ -> true) != null) {
                 imported.put(to, "");
             }
         }

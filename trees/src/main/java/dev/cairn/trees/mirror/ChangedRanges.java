@@ -1,15 +1,14 @@
 package dev.cairn.trees.mirror;
 
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.fuse.admin.Pages;
+import dev.cairn.fuse.admin.AdminClient;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.DiffFile;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.transaction.Errno;
-import dev.cairn.trees.tree.ExtentMap;
-import dev.cairn.trees.tree.FileHandle;
 import java.io.IOException;
 import org.jspecify.annotations.NullMarked;
 
@@ -18,13 +17,13 @@ import org.jspecify.annotations.NullMarked;
 @NullMarked
 final class ChangedRanges {
     private static final long BLOCK = Sizes.BLOCK_BYTES;
-    private final FileHandle view;
+    private final AdminClient view;
     private final StatMoreReply file;
     private final FrameWriter out;
     /// Neighbours of one kind are joined here.
     private final MirrorFrame.Range.Builder unsent = MirrorFrame.Range.newBuilder();
 
-    ChangedRanges(FileHandle view, StatMoreReply file, FrameWriter out) {
+    ChangedRanges(AdminClient view, StatMoreReply file, FrameWriter out) {
         this.view = view;
         this.file = file;
         this.out = out;
@@ -47,20 +46,20 @@ final class ChangedRanges {
 
     /// A node before version 0.8 does not know the request. The mirror then compares all of the file with its own copy.
     void sendSince(SnapshotInfo base) throws IOException {
-        var request = AdminRequest.newBuilder().setIno(file.getIno()).setDiffFile(DiffFile.newBuilder().setFromNr(base.getNr())).build();
-        while (request != null) {
-            var page = view.call(request.toBuilder());
-            if (page.getErrno() == Errno.ENOSYS.number() && request.getDiffFile().getFirstBlock() == 0) {
-                sendAll();
-                return;
+        var request = AdminRequest.newBuilder().setIno(file.getIno()).setDiffFile(DiffFile.newBuilder().setFromNr(base.getNr()));
+        try {
+            view.forEachPage(request, page -> {
+                for (var range : page.getDiffFile().getRangesList()) {
+                    add(range.getFirstBlock() * BLOCK, Math.min(range.getEndBlock() * BLOCK, file.getSize()), range.getHole());
+                }
+            });
+            flush();
+        } catch (AdminClient.Refusal e) {
+            if (e.errno != Errno.ENOSYS.number() || unsent.getTo() > 0) {
+                throw e;
             }
-            FileHandle.require(-page.getErrno());
-            for (var range : page.getDiffFile().getRangesList()) {
-                add(range.getFirstBlock() * BLOCK, Math.min(range.getEndBlock() * BLOCK, file.getSize()), range.getHole());
-            }
-            request = Pages.next(request, page);
+            sendAll();
         }
-        flush();
     }
 
     private void add(long from, long to, boolean hole) throws IOException {

@@ -2,6 +2,7 @@ package dev.cairn.trees.mirror;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.MirrorFrame;
@@ -9,7 +10,6 @@ import dev.cairn.proto.UnreadableFile;
 import dev.cairn.text.Reason;
 import dev.cairn.trees.compare.ContentDigest;
 import dev.cairn.trees.tree.ConfinedTree;
-import dev.cairn.trees.tree.ExtentMap;
 import dev.cairn.trees.tree.FileHandle;
 import dev.cairn.trees.tree.Pipeline;
 import dev.cairn.trees.tree.TreePaths;

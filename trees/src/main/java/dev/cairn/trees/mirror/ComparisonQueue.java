@@ -54,7 +54,7 @@ final class ComparisonQueue {
         Files.createDirectories(staging.comparison());
         var walk = WalkInodes.newBuilder().setIndex(InodeIndex.DATA_SEQ).setLastMajor(-1).setLastIno(-1);
         try (var out = new DataOutputStream(new BufferedOutputStream(Files.newOutputStream(file(0))))) {
-            MirrorVolume.forEachPage(snapshot.view, AdminRequest.newBuilder().setWalkInodes(walk), page -> {
+            snapshot.view.forEachPage(AdminRequest.newBuilder().setWalkInodes(walk), page -> {
                 for (var row : page.getWalkInodes().getRowsList()) {
                     out.writeLong(row.getIno());
                     out.writeLong(0);

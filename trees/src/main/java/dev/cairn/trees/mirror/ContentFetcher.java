@@ -1,13 +1,13 @@
 package dev.cairn.trees.mirror;
 
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.UnreadableFile;
-import dev.cairn.trees.tree.ExtentMap;
 import dev.cairn.trees.tree.FileHandle;
 import dev.cairn.trees.tree.Pipeline;
 import dev.cairn.trees.tree.Sequence;
@@ -160,7 +160,7 @@ final class ContentFetcher {
         if (!isUnreadable && wasStale) {
             // The new name vouches for all blocks, so no write may have been lost.
             target.volume.sync();
-            FileHandle.require(TreeCalls.rename(transfer.file(), transfer.finished(), true));
+            HeldFile.require(TreeCalls.rename(transfer.file(), transfer.finished(), true));
         }
         closeFile();
         isUnreadable = false;

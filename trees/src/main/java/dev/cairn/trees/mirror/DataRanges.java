@@ -1,7 +1,7 @@
 package dev.cairn.trees.mirror;
 
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.proto.MirrorFrame;
-import dev.cairn.trees.tree.ExtentMap;
 import java.io.IOException;
 import org.jspecify.annotations.NullMarked;
 

@@ -5,7 +5,6 @@ import dev.cairn.linux.FileNames;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.proto.FileMetadata;
-import dev.cairn.trees.tree.FileHandle;
 import dev.cairn.trees.tree.Metadata;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -56,7 +55,7 @@ final class MetadataWriter {
         }
         var mtime = status.mtime().toInstant();
         if (mtime.getEpochSecond() != wanted.getMtimeSec() || mtime.getNano() != wanted.getMtimeNsec()) {
-            FileHandle.require(TreeCalls.times(FileNames.bytes(location), wanted.getAtimeSec(), wanted.getAtimeNsec(),
+            HeldFile.require(TreeCalls.times(FileNames.bytes(location), wanted.getAtimeSec(), wanted.getAtimeNsec(),
                     wanted.getMtimeSec(), wanted.getMtimeNsec()));
         }
     }

@@ -69,7 +69,7 @@ public final class MirrorTarget implements AutoCloseable {
 
     /// Null for a source's record, and if the directory has been deleted.
     public static @Nullable String pathOf(MirrorVolume volume, MirrorRecord record) throws IOException {
-        return MirrorRules.isTarget(record) ? MirrorVolume.findPath(volume.live, record.getDir(), _ -> true) : null;
+        return MirrorRules.isTarget(record) ? volume.live.findPath(record.getDir(), _ -> true) : null;
     }
 
     /// Returns the mirror that has this path, from its first change by a pull until its promotion, or null. The path need not exist.
@@ -146,7 +146,7 @@ public final class MirrorTarget implements AutoCloseable {
     }
 
     boolean hasNameOutside(long ino) throws IOException {
-        return MirrorVolume.findPath(volume.live, ino, name -> TreePaths.relative(path, name) == null) != null;
+        return volume.live.findPath(ino, name -> TreePaths.relative(path, name) == null) != null;
     }
 
     long project() throws IOException {

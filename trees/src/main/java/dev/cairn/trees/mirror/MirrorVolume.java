@@ -1,17 +1,15 @@
 package dev.cairn.trees.mirror;
 
 import dev.cairn.filesystem.client.Snapshots;
-import dev.cairn.fuse.admin.Pages;
+import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
-import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.DiffSnapshots;
 import dev.cairn.proto.DiffSnapshotsReply;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.HiddenXattrs;
-import dev.cairn.proto.InoPath;
 import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.StatVolumeReply;
@@ -33,14 +31,6 @@ import org.jspecify.annotations.Nullable;
 /// A mounted volume as either side of a mirror uses it: snapshots, their diff, and the records of its mirrors.
 @NullMarked
 public final class MirrorVolume implements AutoCloseable {
-    interface Visitor<T> {
-        void accept(T value) throws IOException;
-    }
-
-    interface PathTest {
-        boolean test(String path) throws IOException;
-    }
-
     final Path root;
     final FileHandle live;
     private final StatVolumeReply identity;
@@ -75,39 +65,9 @@ public final class MirrorVolume implements AutoCloseable {
         return root.toFile().getUsableSpace();
     }
 
-    static void forEachPage(FileHandle handle, AdminRequest.Builder first, Visitor<AdminReply> visitor) throws IOException {
-        for (var request = first.build(); request != null; ) {
-            var page = handle.ask(request.toBuilder());
-            visitor.accept(page);
-            request = Pages.next(request, page);
-        }
-    }
-
-    /// Returns the first of an inode's paths from the volume's root that passes the test, or null.
-    static @Nullable String findPath(FileHandle view, long ino, PathTest wanted) throws IOException {
-        var question = InoPath.newBuilder().setIno(ino);
-        while (true) {
-            var reply = view.call(AdminRequest.newBuilder().setInoPath(question));
-            if (reply.getErrno() != Libc.ESTALE && reply.getErrno() != Libc.ENOENT) {
-                FileHandle.require(-reply.getErrno());
-            }
-            var found = reply.getInoPath();
-            if (!found.getFound()) {
-                return null;
-            }
-            if (wanted.test(TreePaths.text(found.getPath()))) {
-                return TreePaths.text(found.getPath());
-            }
-            question.setAfterDir(found.getDir()).setAfterPos(found.getPos());
-        }
-    }
-
     /// Oldest first.
     List<SnapshotInfo> snapshots() throws IOException {
-        var all = new ArrayList<SnapshotInfo>();
-        forEachPage(live, AdminRequest.newBuilder().setGetSnapshots(GetSnapshots.getDefaultInstance()),
-                page -> all.addAll(page.getSnapshots().getSnapshotsList()));
-        return all;
+        return live.snapshots(GetSnapshots.newBuilder()).getSnapshotsList();
     }
 
     int newestSnapshotNr() throws IOException {
@@ -126,24 +86,17 @@ public final class MirrorVolume implements AutoCloseable {
     }
 
     SnapshotInfo createSnapshot(String name) throws IOException {
-        return change(ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)));
+        var create = ChangeSnapshots.Create.newBuilder().setName(name);
+        return live.changeSnapshots(ChangeSnapshots.newBuilder().setCreate(create)).getSnapshot();
     }
 
     void deleteSnapshot(String name) throws IOException {
-        change(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name)));
+        live.changeSnapshots(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name)));
     }
 
     /// Tells compaction and tiers that a target's snapshots stay. A server before version 0.8 refuses, which only leaves them waiting.
     void endPulls(String mirror) throws IOException {
         live.ask(AdminRequest.newBuilder().setChangeSnapshots(ChangeSnapshots.newBuilder().setEndMirror(mirror)));
-    }
-
-    private SnapshotInfo change(ChangeSnapshots.Builder change) throws IOException {
-        var changed = live.ask(AdminRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
-        if (!changed.getRefused().isEmpty()) {
-            throw new IOException(changed.getRefused());
-        }
-        return changed.getSnapshot();
     }
 
     Path snapshotsDirectory() throws IOException {
@@ -157,10 +110,10 @@ public final class MirrorVolume implements AutoCloseable {
     }
 
     /// Damaged metadata ends the diff, so that it never counts as a deletion.
-    void diff(DiffSnapshots.Builder question, String path, Visitor<DiffSnapshotsReply.Row> visitor) throws IOException {
+    void diff(DiffSnapshots.Builder question, String path, AdminClient.Visitor<DiffSnapshotsReply.Row> visitor) throws IOException {
         TreePaths.names(path).forEach(name -> question.addPath(TreePaths.bytes(name)));
         try (var dir = new FileHandle(snapshotsDirectory(), Libc.O_RDONLY)) {
-            forEachPage(dir, AdminRequest.newBuilder().setDiffSnapshots(question), page -> {
+            dir.forEachPage(AdminRequest.newBuilder().setDiffSnapshots(question), page -> {
                 if (page.getDiffSnapshots().getByInode() != question.getByInode()) {
                     throw new IOException("the node is older than the command: run 'cairn restart DIR'");
                 }
@@ -183,7 +136,7 @@ public final class MirrorVolume implements AutoCloseable {
     static List<MirrorRecord> recordsIn(Path dir) throws IOException {
         var records = new ArrayList<MirrorRecord>();
         try (var held = HeldFile.open(dir); var handle = new FileHandle(dir, Libc.O_RDONLY)) {
-            forEachPage(handle, AdminRequest.newBuilder().setHiddenXattrs(HiddenXattrs.getDefaultInstance()), page -> {
+            handle.forEachPage(AdminRequest.newBuilder().setHiddenXattrs(HiddenXattrs.getDefaultInstance()), page -> {
                 for (var name : page.getHiddenXattrs().getNamesList()) {
                     var value = MirrorRules.isRecord(name.toStringUtf8()) ? held.xattr(name.toStringUtf8()) : null;
                     if (value != null) {

@@ -3,6 +3,7 @@ package dev.cairn.trees.mirror;
 import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
@@ -12,7 +13,6 @@ import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.trees.tree.ConfinedTree;
-import dev.cairn.trees.tree.ExtentMap;
 import dev.cairn.trees.tree.FileHandle;
 import dev.cairn.trees.tree.Metadata;
 import dev.cairn.trees.tree.TreeMismatch;
@@ -152,7 +152,7 @@ final class PlanApplier implements AutoCloseable {
         if (answer == -Libc.ENOENT) {
             tree.open(path).close();
         } else if (answer != -TreeCalls.EEXIST) {
-            FileHandle.require(answer);
+            HeldFile.require(answer);
         }
     }
 

@@ -2,13 +2,13 @@ package dev.cairn.trees.mirror;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.ContentsStamp;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.proto.FileMetadata;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.MirrorPulled;
 import dev.cairn.trees.tree.ConfinedTree;
-import dev.cairn.trees.tree.ExtentMap;
 import dev.cairn.trees.tree.Metadata;
 import dev.cairn.trees.tree.SpillMap;
 import dev.cairn.trees.tree.TreePaths;

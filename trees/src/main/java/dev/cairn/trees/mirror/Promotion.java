@@ -2,6 +2,7 @@ package dev.cairn.trees.mirror;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.FileMetadata;
 import dev.cairn.proto.MirrorMoment;
@@ -203,10 +204,10 @@ public final class Promotion {
         }
     }
 
-    private static void forEachDeferred(SnapshotTree saved, MirrorVolume.Visitor<Deferred> visitor) throws IOException {
+    private static void forEachDeferred(SnapshotTree saved, AdminClient.Visitor<Deferred> visitor) throws IOException {
         var search = SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(MetadataWriter.DEFERRED));
         try (var tree = new ConfinedTree(saved.top)) {
-            MirrorVolume.forEachPage(saved.view, AdminRequest.newBuilder().setSearchXattrs(search), page -> {
+            saved.view.forEachPage(AdminRequest.newBuilder().setSearchXattrs(search), page -> {
                 for (long ino : page.getSearchXattrs().getInosList()) {
                     var path = saved.findName(ino, _ -> true);
                     if (path != null) {
@@ -236,7 +237,7 @@ public final class Promotion {
         try (var saved = target.in(snapshot, "")) {
             forEachDeferred(saved, file -> {
                 long project = file.values.getProject();
-                boolean isLive = MirrorVolume.findPath(volume.live, file.ino, _ -> true) != null;
+                boolean isLive = volume.live.findPath(file.ino, _ -> true) != null;
                 if (project != 0 && !(isLive && volume.live.stat(file.ino).getProject() == project)) {
                     var stat = saved.view.stat(file.ino);
                     quota.accept(new Total(TotalCounts.Kind.PROJECT, project), stat.getOnlineBlocks() + stat.getOfflineBlocks());

@@ -1,6 +1,7 @@
 package dev.cairn.trees.mirror;
 
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
@@ -9,7 +10,6 @@ import dev.cairn.proto.MirrorPulled;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.text.Reason;
 import dev.cairn.trees.tree.ConfinedTree;
-import dev.cairn.trees.tree.ExtentMap;
 import dev.cairn.trees.tree.Metadata;
 import dev.cairn.trees.tree.TreePaths;
 import java.io.IOException;

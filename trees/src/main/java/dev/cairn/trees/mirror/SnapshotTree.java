@@ -1,6 +1,7 @@
 package dev.cairn.trees.mirror;
 
 import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.SnapshotInfo;
@@ -49,8 +50,8 @@ final class SnapshotTree implements AutoCloseable {
     }
 
     /// Returns one of the inode's names in this tree that passes the test, or null.
-    @Nullable String findName(long ino, MirrorVolume.PathTest wanted) throws IOException {
-        var found = MirrorVolume.findPath(view, ino, fromRoot -> {
+    @Nullable String findName(long ino, AdminClient.Condition<String> wanted) throws IOException {
+        var found = view.findPath(ino, fromRoot -> {
             var name = inside(fromRoot);
             return name != null && wanted.test(name);
         });

@@ -149,7 +149,7 @@ final class StagingArea implements AutoCloseable {
 
     /// Deletes what earlier attempts have staged and the present plan has no use for. Returns whether there were such attempts.
     boolean prune() throws IOException {
-        remove(MOVING);
+        remove(dir, MOVING);
         if (!Files.exists(dir.resolve("staged"))) {
             return false;
         }
@@ -177,13 +177,13 @@ final class StagingArea implements AutoCloseable {
         if (wanted == null) {
             Files.delete(file);
         } else if (!file.endsWith(ino + "." + wanted)) {
-            FileHandle.require(TreeCalls.rename(file, file.resolveSibling(ino + "." + STALE), true));
+            HeldFile.require(TreeCalls.rename(file, file.resolveSibling(ino + "." + STALE), true));
         }
     }
 
     void clearContents() throws IOException {
-        remove("staged");
-        remove(MOVING);
+        remove(dir, "staged");
+        remove(dir, MOVING);
     }
 
     void clear() throws IOException {
@@ -193,17 +193,15 @@ final class StagingArea implements AutoCloseable {
     }
 
     void clearComparison() throws IOException {
-        remove("comparison");
+        remove(dir, "comparison");
     }
 
     void delete() throws IOException {
-        try (var parent = HeldFile.open(dir.resolve("..")); var tree = new ConfinedTree(parent)) {
-            tree.remove(dir.getFileName().toString());
-        }
+        remove(dir.resolve(".."), dir.getFileName().toString());
     }
 
-    private void remove(String name) throws IOException {
-        try (var top = HeldFile.open(dir); var tree = new ConfinedTree(top)) {
+    private static void remove(Path parent, String name) throws IOException {
+        try (var top = HeldFile.open(parent); var tree = new ConfinedTree(top)) {
             tree.remove(name);
         }
     }

@@ -7,8 +7,8 @@ import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.SetProject;
-import dev.cairn.proto.StatMore;
 import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.trees.tree.Metadata;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -17,7 +17,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.StringJoiner;
-import java.util.TreeSet;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -145,14 +144,9 @@ final class FileAttributes {
             live.setOwner(wanted.uid, wanted.gid);
         }
         var _ = unlock(live);
-        var present = xattrs(live);
         // An ACL can take away the right to write "user." attributes, so it comes after them.
-        var names = new TreeSet<>(wanted.xattrs.keySet());
-        names.addAll(present.keySet());
-        for (var name : names.reversed()) {
-            if (!Objects.equals(wanted.xattrs.get(name), present.get(name))) {
-                live.setXattr(name, wanted.xattrs.get(name));
-            }
+        for (var name : Metadata.differing(wanted.xattrs, xattrs(live)).reversed()) {
+            live.setXattr(name, wanted.xattrs.get(name));
         }
         if (hasMode) {
             live.setMode(wanted.mode);
@@ -175,7 +169,7 @@ final class FileAttributes {
             return true;
         }
         if (uid == 0) {
-            var _ = FileContents.ask(made, AdminRequest.newBuilder().setSetProject(SetProject.newBuilder().setProject(project)).build());
+            FileContents.client(made).ask(AdminRequest.newBuilder().setSetProject(SetProject.newBuilder().setProject(project)));
         }
         return uid == 0;
     }
@@ -222,8 +216,7 @@ final class FileAttributes {
         int mode = status.mode();
         // A snapshot shows devices with mode 000, and tells only root the true one.
         if (uid == 0 && isDevice(file) && status.ino() > SnapshotNodes.INO_MAX) {
-            var stat = AdminRequest.newBuilder().setIno(SnapshotNodes.ino(status.ino())).setStatMore(StatMore.getDefaultInstance());
-            mode = FileContents.ask(snapshot, stat.build()).getStatMore().getMode();
+            mode = FileContents.client(snapshot).stat(status.ino()).getMode();
         }
         // A mistaken mode can close a live file's xattrs to its owner.
         boolean isClosed = uid != 0 && status.ino() <= SnapshotNodes.INO_MAX && !Files.isReadable(file.path());

@@ -2,14 +2,13 @@ package dev.cairn.trees.restore;
 
 import dev.cairn.filesystem.ContentsStamp;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.fuse.admin.AdminIoctl;
-import dev.cairn.fuse.admin.Pages;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
-import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.RestoreOffline;
-import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotNodes;
@@ -28,12 +27,12 @@ final class FileContents {
 
     private FileContents() {}
 
-    static StatMoreReply statMore(HeldFile file) throws IOException {
-        return ask(file, AdminRequest.newBuilder().setStatMore(StatMore.getDefaultInstance()).build()).getStatMore();
+    static AdminClient client(HeldFile file) {
+        return request -> require(AdminIoctl.call(file.path(), request.build()));
     }
 
-    static AdminReply ask(HeldFile file, AdminRequest request) throws IOException {
-        return require(AdminIoctl.call(file.path(), request));
+    static StatMoreReply statMore(HeldFile file) throws IOException {
+        return client(file).stat(0);
     }
 
     static AdminReply require(AdminReply reply) throws IOException {
@@ -122,21 +121,19 @@ final class FileContents {
             if (askOffline(saved, RestoreOffline.newBuilder().setIntoIno(empty.status().ino()))) {
                 return;
             }
-            var request = AdminRequest.newBuilder().setMapExtents(MapExtents.getDefaultInstance()).build();
-            while (request != null) {
-                var page = ask(saved, request);
-                for (var extent : page.getMapExtents().getRowsList()) {
-                    long end = extent.getUnwritten() ? 0 : Math.min(size, (extent.getLogical() + extent.getCount()) * Sizes.BLOCK_BYTES);
-                    for (long at = extent.getLogical() * Sizes.BLOCK_BYTES; at < end; ) {
-                        long bytes = from.transferTo(at, Math.min(STEP_BYTES, end - at), to.getChannel().position(at));
-                        if (bytes <= 0) {
-                            throw new IOException("the snapshot's file ends at byte " + at + " of " + size);
-                        }
-                        at += bytes;
-                        copiedBytes.accept(bytes);
-                    }
+            var extents = new ExtentMap(client(saved), 0, size);
+            for (long at = 0; at < size; ) {
+                var span = extents.at(at);
+                if (span.isHole()) {
+                    at = span.end();
+                    continue;
                 }
-                request = Pages.next(request, page);
+                long bytes = from.transferTo(at, Math.min(STEP_BYTES, span.end() - at), to.getChannel().position(at));
+                if (bytes <= 0) {
+                    throw new IOException("the snapshot's file ends at byte " + at + " of " + size);
+                }
+                at += bytes;
+                copiedBytes.accept(bytes);
             }
             to.setLength(size);
         }

@@ -1,13 +1,13 @@
 package dev.cairn.trees.restore;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.RestoreGuard;
+import dev.cairn.trees.tree.FileHandle;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -32,14 +32,11 @@ public record GuardedReplacement(Path target, HeldFile.Status planned) {
                     .setIno(planned.ino()).setCtimeSec(ctime.getEpochSecond()).setCtimeNsec(ctime.getNano()).setSnapshotNr(undoNr);
             // A guard holds only for a rename within one directory.
             var temporary = dir.path().resolve(EntryNames.newTemporary(name));
-            int fd = Libc.open(FileNames.text(dir.path()), Libc.O_RDONLY | Libc.O_CLOEXEC);
-            RestoreExecutor.require(fd);
-            try {
-                FileContents.require(AdminIoctl.call(fd, target, AdminRequest.newBuilder().setRestoreGuard(guard).build()));
+            try (var handle = new FileHandle(dir.path(), Libc.O_RDONLY)) {
+                FileContents.require(handle.call(AdminRequest.newBuilder().setRestoreGuard(guard)));
                 TreeCalls.moveToNewName(source, temporary);
                 RestoreExecutor.require(TreeCalls.rename(temporary, dir.path().resolve(name), true));
             } finally {
-                Libc.close(fd);
                 Files.deleteIfExists(temporary);
             }
         } catch (RestoreAborted e) {

@@ -508,7 +508,7 @@ public final class RestorePlanner {
     }
 
     private boolean isOpenForWriting(HeldFile live) throws IOException {
-        var writers = FileContents.ask(live, AdminRequest.newBuilder().setFindWriters(FindWriters.getDefaultInstance()).build());
+        var writers = FileContents.client(live).ask(AdminRequest.newBuilder().setFindWriters(FindWriters.getDefaultInstance()));
         plan.knowsWriters &= writers.getWriters().getKnowsWriters();
         return writers.getWriters().getInosCount() > 0;
     }

@@ -120,11 +120,11 @@ public final class ConfinedTree implements AutoCloseable {
                     walk.enter();
                     emptied.put(walk.path(), "");
                 } else {
-                    FileHandle.require(TreeCalls.remove(locate(walk.path()), false));
+                    HeldFile.require(TreeCalls.remove(locate(walk.path()), false));
                 }
             } while (walk.advance());
             for (var dir : emptied.keysReversed()) {
-                FileHandle.require(TreeCalls.remove(locate(dir), true));
+                HeldFile.require(TreeCalls.remove(locate(dir), true));
             }
         }
     }

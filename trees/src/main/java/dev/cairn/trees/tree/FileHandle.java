@@ -1,18 +1,16 @@
 package dev.cairn.trees.tree;
 
+import static dev.cairn.linux.HeldFile.require;
+
+import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.FileNames;
-import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
-import dev.cairn.proto.StatMore;
-import dev.cairn.proto.StatMoreReply;
-import dev.cairn.proto.StatVolume;
-import dev.cairn.proto.StatVolumeReply;
 import dev.cairn.text.Reason;
-import dev.cairn.transaction.SnapshotNodes;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.AccessDeniedException;
@@ -22,7 +20,7 @@ import org.jspecify.annotations.NullMarked;
 
 /// An open file or directory, with the calls that java.nio lacks. Errors name no path, because the caller knows a better one.
 @NullMarked
-public final class FileHandle implements AutoCloseable {
+public final class FileHandle implements AdminClient, AutoCloseable {
     /// Reads go round the page cache. In a snapshot of Cairn they also leave an offline file offline.
     public static final int UNCACHED = Libc.O_DIRECT | Libc.O_NOATIME;
     private final Path path;
@@ -36,21 +34,13 @@ public final class FileHandle implements AutoCloseable {
     /// @param mode of a new file
     public FileHandle(Path path, int flags, int mode) throws IOException {
         this.path = path;
-        fd = (int) require(open(FileNames.text(path), flags | Libc.O_CLOEXEC, mode));
+        fd = require(open(FileNames.text(path), flags | Libc.O_CLOEXEC, mode));
     }
 
     private static int open(String path, int flags, int mode) {
         int answer = Libc.open(path, flags, mode);
         int refused = answer == -Libc.EPERM ? Libc.O_NOATIME : answer == -Libc.EINVAL ? Libc.O_DIRECT : 0;
         return (flags & refused) == 0 ? answer : open(path, flags & ~refused, mode);
-    }
-
-    /// Turns the negative errno of a system call into an exception.
-    public static long require(long answer) throws IOException {
-        if (answer < 0) {
-            throw new IOException(HeldFile.reason((int) -answer));
-        }
-        return answer;
     }
 
     /// The cause without a path below /proc.
@@ -66,7 +56,7 @@ public final class FileHandle implements AutoCloseable {
     public MemorySegment read(MemorySegment buffer, long offset, long bytes) throws IOException {
         long asked = ExtentMap.wholeBlocks(bytes);
         for (long done = 0; done < bytes; ) {
-            long count = require(Libc.pread(fd, buffer.asSlice(done), asked - done, offset + done));
+            long count = require((int) Libc.pread(fd, buffer.asSlice(done), asked - done, offset + done));
             if (count == 0) {
                 throw new IOException("it ends early, at byte " + (offset + done));
             }
@@ -77,7 +67,7 @@ public final class FileHandle implements AutoCloseable {
 
     public void write(MemorySegment bytes, long offset) throws IOException {
         for (long done = 0; done < bytes.byteSize(); ) {
-            done += require(Libc.pwrite(fd, bytes.asSlice(done), bytes.byteSize() - done, offset + done));
+            done += require((int) Libc.pwrite(fd, bytes.asSlice(done), bytes.byteSize() - done, offset + done));
         }
     }
 
@@ -107,26 +97,9 @@ public final class FileHandle implements AutoCloseable {
         return false;
     }
 
-    /// Asks the Cairn volume that has this file, and leaves its error in the reply.
+    @Override
     public AdminReply call(AdminRequest.Builder request) throws IOException {
         return AdminIoctl.call(fd, path, request.build());
-    }
-
-    public AdminReply ask(AdminRequest.Builder request) throws IOException {
-        var reply = call(request);
-        if (reply.getErrno() != 0) {
-            throw new IOException(HeldFile.reason(reply.getErrno()) + (reply.getWhy().contains(" ") ? ": " + reply.getWhy() : ""));
-        }
-        return reply;
-    }
-
-    /// @param ino 0 for this file. Root may name any inode of the same snapshot, or of the live volume
-    public StatMoreReply stat(long ino) throws IOException {
-        return ask(AdminRequest.newBuilder().setIno(SnapshotNodes.ino(ino)).setStatMore(StatMore.getDefaultInstance())).getStatMore();
-    }
-
-    public StatVolumeReply statVolume() throws IOException {
-        return ask(AdminRequest.newBuilder().setStatVolume(StatVolume.getDefaultInstance())).getStatVolume();
     }
 
     @Override

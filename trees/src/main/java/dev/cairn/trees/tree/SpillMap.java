@@ -2,14 +2,13 @@ package dev.cairn.trees.tree;
 
 import dev.cairn.linux.FileNames;
 import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.ScratchFile;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.util.Iterator;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.h2.mvstore.MVMap;
-import org.h2.mvstore.MVStore;
 import org.h2.mvstore.MVStoreException;
 import org.h2.mvstore.type.ByteArrayDataType;
 import org.h2.mvstore.type.StringDataType;
@@ -42,12 +41,7 @@ public final class SpillMap implements AutoCloseable {
     }
 
     private void spill() throws IOException {
-        var file = Files.createTempFile(Catalogue.SCRATCH, "cairn-names", ".scratch");
-        var store = new MVStore.Builder().fileName(file.toString()).cacheSize(HEAP_MIB).autoCommitDisabled().open();
-        Files.delete(file);
-        store.setVersionsToKeep(0);
-        store.setRetentionTime(0);
-        large = store.openMap("map",
+        large = ScratchFile.open(Catalogue.SCRATCH, HEAP_MIB).openMap("map",
                 new MVMap.Builder<String, byte[]>().keyType(StringDataType.INSTANCE).valueType(ByteArrayDataType.INSTANCE));
         large.putAll(small);
         small.clear();

@@ -5,15 +5,17 @@ import dev.cairn.linux.HeldFile;
 import java.io.IOException;
 import java.nio.file.DirectoryIteratorException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.Iterator;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
 /// Visits a tree in the order of [TreePaths], beginning at its top. It follows no symbolic link, and no path is too long for it.
 @NullMarked
 public final class TreeWalk implements AutoCloseable {
-    private record Level(String path, HeldFile dir, SpillMap names, Iterator<String> rest) {}
+    private record Level(String path, HeldFile dir, Runnable closer, Iterator<String> rest) {}
 
     private final ArrayDeque<Level> levels = new ArrayDeque<>();
     private String path;
@@ -29,18 +31,23 @@ public final class TreeWalk implements AutoCloseable {
         return path;
     }
 
-    /// The present file, which stays open until the next call of [#advance].
+    /// The present file, which stays open until the next call of [#advance]. An automount is triggered.
     public HeldFile file() throws IOException {
-        if (file == null) {
-            var name = FileNames.path(TreePaths.name(path));
-            file = parent().child(name);
-            if (file != null && file.isDirectory()) {
-                closeFile();
-                file = parent().childDirectory(name);
-            }
+        var opened = file == null ? find() : null;
+        if (opened != null && opened.isDirectory()) {
+            closeFile();
+            file = parent().childDirectory(FileNames.path(TreePaths.name(path)));
         }
         if (file == null) {
             throw new IOException("it is listed, but does not exist");
+        }
+        return file;
+    }
+
+    /// As [#file], but null if the name has gone, and an automount stays as it is.
+    public @Nullable HeldFile find() throws IOException {
+        if (file == null) {
+            file = parent().child(FileNames.path(TreePaths.name(path)));
         }
         return file;
     }
@@ -60,7 +67,12 @@ public final class TreeWalk implements AutoCloseable {
             names.close();
             throw e.getCause();
         }
-        levels.add(new Level(path, file().duplicate(), names, names.keys().iterator()));
+        levels.add(new Level(path, file().duplicate(), names::close, names.keys().iterator()));
+    }
+
+    /// As [#enter()], but in the caller's order. The walk closes the stream.
+    public void enter(Stream<Path> entries) throws IOException {
+        levels.add(new Level(path, file().duplicate(), entries::close, entries.map(Path::getFileName).map(FileNames::text).iterator()));
     }
 
     /// Returns false at the end.
@@ -84,7 +96,7 @@ public final class TreeWalk implements AutoCloseable {
 
     private void leave() {
         var level = levels.removeLast();
-        level.names.close();
+        level.closer.run();
         level.dir.close();
     }
 

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Credentials;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.node.cli.CommandFailure;
@@ -47,21 +48,6 @@ final class DeletedTree {
     private int files;
     private int failed;
     private int missing;
-
-    private record Descriptor(int fd) implements AutoCloseable {
-        static Descriptor of(int answer) throws IOException {
-            return new Descriptor(check(answer));
-        }
-
-        byte[] entry(Path file) {
-            return TreeCalls.path(fd, FileNames.bytes(file.getFileName()));
-        }
-
-        @Override
-        public void close() {
-            Libc.close(fd);
-        }
-    }
 
     private interface Restoration {
         void run(Path file, Row row) throws IOException;
@@ -170,26 +156,35 @@ final class DeletedTree {
     }
 
     /// @return an errno
-    private static int link(long ino, Descriptor dir, Path file) {
-        int fd = Libc.openInode(dir.fd, ino, TreeCalls.O_PATH | Libc.O_CLOEXEC);
+    private static int link(long ino, HeldFile dir, Path file) throws IOException {
+        int mount = HeldFile.require(Libc.open(dir.path().toString(), Libc.O_RDONLY | Libc.O_CLOEXEC));
+        int fd = Libc.openInode(mount, ino, TreeCalls.O_PATH | Libc.O_CLOEXEC);
+        Libc.close(mount);
         if (fd < 0) return -fd;
-        try (var inode = new Descriptor(fd)) {
-            return -TreeCalls.link(inode.fd, dir.entry(file));
-        }
-    }
-
-    /// @return an errno
-    private int undelete(Descriptor dir, Path file, Row row) throws IOException {
-        requireNoMoreOpen(row);
-        var request = AdminRequest.newBuilder().setUndelete(Undelete.newBuilder().setIno(row.getIno()).setName(row.getName()));
-        int errno = ask(Path.of("/proc/self/fd/" + dir.fd), request).getErrno();
-        if (errno == 0) newInos.put(row.getIno(), stat(TreeCalls.stat(dir.entry(file))).inode());
+        int errno = -TreeCalls.link(fd, entry(dir, file));
+        Libc.close(fd);
         return errno;
     }
 
+    private static byte[] entry(HeldFile dir, Path file) {
+        return FileNames.bytes(dir.path().resolve(file.getFileName()));
+    }
+
+    /// @return an errno
+    private int undelete(HeldFile dir, Path file, Row row) throws IOException {
+        requireNoMoreOpen(row);
+        var request = AdminRequest.newBuilder().setUndelete(Undelete.newBuilder().setIno(row.getIno()).setName(row.getName()));
+        int errno = ask(dir.path(), request).getErrno();
+        if (errno != 0) return errno;
+        try (var back = HeldFile.open(FileNames.path(entry(dir, file)))) {
+            newInos.put(row.getIno(), back.status().ino());
+            return 0;
+        }
+    }
+
     /// Opens a directory, and brings back what is missing of the way there.
-    private Descriptor enter(Path target) throws IOException {
-        var dir = Descriptor.of(Libc.open(FileNames.text(above), Libc.O_RDONLY | Libc.O_CLOEXEC));
+    private HeldFile enter(Path target) throws IOException {
+        var dir = HeldFile.open(above.resolve("."));
         for (var at = above; !at.equals(target); ) {
             at = at.resolve(target.getName(at.getNameCount()));
             try (var parent = dir) {
@@ -199,26 +194,22 @@ final class DeletedTree {
         return dir;
     }
 
-    private Descriptor child(Descriptor parent, Path path) throws IOException {
-        byte[] entry = parent.entry(path);
+    private HeldFile child(HeldFile parent, Path path) throws IOException {
+        byte[] entry = entry(parent, path);
         if (TreeCalls.stat(entry).errno() == Errno.ENOENT.number()) {
             var row = latest.get(path);
             if (row != null && isDirectory(row)) {
                 require(undelete(parent, path, row));
             } else {
-                check(TreeCalls.make(entry, Inode.S_IFDIR | 0700, 0));
+                HeldFile.require(TreeCalls.make(entry, Inode.S_IFDIR | 0700, 0));
                 warn(path, "its owner and permissions were not kept, so it has mode 700: set them with chown and chmod");
             }
             madeDirectories.add(path);
         }
-        var named = stat(TreeCalls.stat(entry));
-        if (!named.isDirectory()) throw new IOException(path + " is no longer a directory; rename it first");
-        if (named.device() != stat(Libc.stat(parent.fd)).device()) throw new IOException(path + " is a mount point now");
-        var dir = Descriptor.of(Libc.open(FileNames.text(entry) + "/", Libc.O_RDONLY | Libc.O_CLOEXEC));
-        var opened = Libc.stat(dir.fd);
-        if (opened.errno() == 0 && opened.stat().sameAs(named)) return dir;
+        var dir = HeldFile.open(FileNames.path(entry));
+        if (dir.isDirectory() && dir.status().device() == parent.status().device()) return dir;
         dir.close();
-        throw new IOException(path + " was replaced meanwhile; try again");
+        throw new IOException(path + (dir.isDirectory() ? " is a mount point now" : " is no longer a directory; rename it first"));
     }
 
     /// Another directory may have taken the place of one that protected the file.
@@ -245,16 +236,6 @@ final class DeletedTree {
 
     private void require(int errno) throws IOException {
         if (errno != 0) throw new IOException(command.reason(Errno.of(errno)));
-    }
-
-    private static Libc.Stat stat(Libc.StatAnswer answer) throws IOException {
-        check(-answer.errno());
-        return answer.stat();
-    }
-
-    private static int check(int answer) throws IOException {
-        if (answer < 0) throw new IOException(Libc.reason(-answer));
-        return answer;
     }
 
     private void warn(Path file, String what) {

@@ -1,18 +1,18 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
-import dev.cairn.linux.ShortPath;
-import dev.cairn.linux.TreeCalls;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.trees.tree.FileHandle;
+import dev.cairn.trees.tree.TreeWalk;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayDeque;
-import java.util.Comparator;
 import java.util.List;
+import java.util.stream.Stream;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -31,7 +31,7 @@ abstract class EachFileCommand extends VolumeCommand.Printing {
             if (found.errno() != 0) fail(file, Libc.reason(found.errno()));
             else if (found.stat().isFile()) visit(file);
             else if (!found.stat().isDirectory()) fail(file, "is not a regular file");
-            else if (recursive) walk(file, found.stat().device());
+            else if (recursive) walk(file);
             else fail(file, "is a directory; use -r");
         }
         failIf(outputFailed());
@@ -42,25 +42,31 @@ abstract class EachFileCommand extends VolumeCommand.Printing {
         return environment().cwd().resolve(file);
     }
 
-    private void walk(Path top, long device) {
-        var pending = new ArrayDeque<Path>();
-        list(top, pending);
-        while (!pending.isEmpty() && !outputFailed()) {
-            var file = pending.pop();
-            try (var near = new ShortPath(located(file))) {
-                var found = TreeCalls.stat(FileNames.bytes(near.path()));
-                if (found.errno() != 0) fail(file, Libc.reason(found.errno()));
-                else if (found.stat().device() == device && found.stat().isDirectory()) list(file, pending);
-                else if (found.stat().device() == device && found.stat().isFile()) visit(file);
-            }
+    private void walk(Path top) {
+        try (var held = HeldFile.open(located(top).resolve(".")); var walk = new TreeWalk(held, "")) {
+            do {
+                var path = top.resolve(FileNames.path(walk.path()));
+                try {
+                    var file = walk.find();
+                    boolean isOnVolume = file != null && file.status().device() == held.status().device();
+                    if (file == null) fail(path, Libc.reason(Libc.ENOENT));
+                    else if (isOnVolume && file.status().type() == HeldFile.REGULAR) visit(path);
+                    else if (isOnVolume && file.isDirectory()) walk.enter(sortedByBytes(file));
+                } catch (IOException e) {
+                    fail(path, FileHandle.reason(e));
+                }
+            } while (!outputFailed() && walk.advance());
+        } catch (IOException e) {
+            fail(top, "cannot list it: " + e.getMessage());
         }
     }
 
-    private void list(Path dir, ArrayDeque<Path> pending) {
-        try (var near = new ShortPath(located(dir)); var entries = Files.list(near.path())) {
-            entries.map(Path::getFileName).sorted(Comparator.reverseOrder()).forEach(name -> pending.push(dir.resolve(name)));
+    private static Stream<Path> sortedByBytes(HeldFile dir) throws IOException {
+        try (var entries = Files.list(dir.path())) {
+            return entries.sorted().toList().stream();
         } catch (IOException | UncheckedIOException e) {
-            fail(dir, "cannot list it: " + e.getMessage());
+            var cause = e instanceof IOException failure ? failure : ((UncheckedIOException) e).getCause();
+            throw new IOException("cannot list it: " + FileHandle.reason(cause), e);
         }
     }
 

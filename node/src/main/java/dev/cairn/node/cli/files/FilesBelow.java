@@ -1,17 +1,16 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ShortPath;
-import dev.cairn.linux.TreeCalls;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.transaction.Errno;
+import dev.cairn.trees.tree.FileHandle;
+import dev.cairn.trees.tree.TreeWalk;
 import java.io.IOException;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Predicate;
@@ -26,56 +25,38 @@ final class FilesBelow {
         void make(Path at, List<Long> inos);
     }
 
-    private final Path top;
-    private final Predicate<Path> skipped;
-    private final Change change;
-    private final long device;
-    private final ArrayDeque<Path> directories = new ArrayDeque<>();
-    private final List<Long> files = new ArrayList<>();
-
     /// The top first.
     ///
     /// @param skipped the directories below the top that are left out, with all that they have
     static void change(Path top, Predicate<Path> skipped, Change change) throws IOException {
-        var walk = new FilesBelow(top, skipped, change);
         try (var near = new ShortPath(top)) {
             if (Files.isSymbolicLink(near.path())) throw new CommandFailure(top + " is a symbolic link: name its target");
-            walk.visit(top, near.path());
         }
-        while (!walk.directories.isEmpty()) walk.list(walk.directories.pop());
-        walk.flush();
-    }
-
-    private FilesBelow(Path top, Predicate<Path> skipped, Change change) {
-        this.top = top;
-        this.skipped = skipped;
-        this.change = change;
-        device = VolumeCommand.stat(top).device();
-    }
-
-    /// @param near the same file by a path that the kernel takes
-    private void visit(Path file, Path near) throws IOException {
-        var found = TreeCalls.stat(FileNames.bytes(near));
-        if (found.errno() == Errno.ENOENT.number()) return;
-        if (found.errno() != 0) throw new IOException(file + ": " + Libc.reason(found.errno()));
-        if (found.stat().device() != device) return;
-        if (!found.stat().isDirectory()) files.add(found.stat().inode());
-        else if (file.equals(top) || !skipped.test(file)) directories.push(file);
-        if (files.size() == FILES_AT_ONCE) flush();
-    }
-
-    private void list(Path dir) throws IOException {
-        try (var near = new ShortPath(dir); var entries = Files.newDirectoryStream(near.path())) {
-            // Before its entries are read: what is made in it from now on inherits the change.
-            change.make(dir, List.of());
-            for (var entry : entries) visit(dir.resolve(entry.getFileName()), entry);
-        } catch (NoSuchFileException deletedMeanwhile) {
-            // Nothing is left to change.
+        long device = VolumeCommand.stat(top).device();
+        var files = new ArrayList<Long>();
+        try (var held = HeldFile.open(top); var walk = new TreeWalk(held, "")) {
+            do {
+                var path = top.resolve(FileNames.path(walk.path()));
+                try {
+                    var file = walk.find();
+                    if (file == null || file.status().device() != device) continue;
+                    if (!file.isDirectory()) files.add(file.status().ino());
+                    else if (path.equals(top) || !skipped.test(path)) {
+                        // Before its entries are read: what is made in it from now on inherits the change.
+                        change.make(path, List.of());
+                        walk.enter(Files.list(file.path()));
+                    }
+                } catch (IOException | CommandFailure e) {
+                    // Nothing is left to change of what has been deleted meanwhile.
+                    if (Libc.stat(FileNames.text(path)).errno() == Libc.ENOENT) continue;
+                    throw e instanceof IOException failure ? new CommandFailure(path + ": " + FileHandle.reason(failure), e) : (CommandFailure) e;
+                }
+                if (files.size() == FILES_AT_ONCE) {
+                    change.make(top, files);
+                    files.clear();
+                }
+            } while (walk.advance());
         }
-    }
-
-    private void flush() {
         if (!files.isEmpty()) change.make(top, files);
-        files.clear();
     }
 }

@@ -2,8 +2,8 @@ package dev.cairn.node.cli.files;
 
 import dev.cairn.filesystem.S3Gateway;
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
-import dev.cairn.linux.ShortPath;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
@@ -111,14 +111,8 @@ final class RetainCommand extends VolumeCommand.Printing {
 
     private boolean isBucket(Path dir) {
         if (buckets && files.stream().map(environment()::absolute).anyMatch(dir::equals)) return true;
-        try (var near = new ShortPath(dir)) {
-            int fd = Libc.open(FileNames.text(near.path()), TreeCalls.O_PATH | Libc.O_CLOEXEC);
-            if (fd < 0) throw new IOException(Libc.reason(-fd));
-            try {
-                return TreeCalls.xattr(fd, FileNames.bytes(S3Gateway.BUCKET_XATTR)) != null;
-            } finally {
-                Libc.close(fd);
-            }
+        try (var held = HeldFile.open(dir.resolve("."))) {
+            return held.xattr(S3Gateway.BUCKET_XATTR) != null;
         } catch (IOException e) {
             throw new CommandFailure(dir + ": cannot tell whether it is a bucket: " + e.getMessage(), e);
         }

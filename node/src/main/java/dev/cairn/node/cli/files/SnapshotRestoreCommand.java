@@ -3,7 +3,6 @@ package dev.cairn.node.cli.files;
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
-import dev.cairn.maintenance.repair.ScratchFile;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.UndoSnapshot;
@@ -19,6 +18,7 @@ import dev.cairn.proto.SnapshotRestored;
 import dev.cairn.proto.SyncMount;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.ScratchFile;
 import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.trees.restore.RestoreAborted;
 import dev.cairn.trees.restore.RestoreExecutor;
@@ -204,15 +204,13 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     private void forEachRename(VolumePath path, BiConsumer<Path, Path> visitor) {
         var question = DiffSnapshots.newBuilder().setFromNr(SnapshotCommand.named(this, path.snapshots(), name).getNr());
         path.names().forEach(part -> question.addPath(ByteString.copyFrom(FileNames.bytes(part))));
-        do {
-            var page = ask(path.snapshots(), request -> request.setDiffSnapshots(question)).getDiffSnapshots();
-            for (var row : page.getRowsList().stream().filter(one -> one.getWhat() == What.RENAMED).toList()) {
+        eachPage(path.snapshots(), request -> request.setDiffSnapshots(question), page -> {
+            for (var row : page.getDiffSnapshots().getRowsList().stream().filter(one -> one.getWhat() == What.RENAMED).toList()) {
                 var now = path.root().resolve(FileNames.path(row.getPath().toByteArray()));
                 var then = path.root().resolve(FileNames.path(row.getOldPath().toByteArray()));
                 visitor.accept(then, now);
             }
-            question.setFirstIno(page.getNextIno());
-        } while (question.getFirstIno() != 0);
+        });
     }
 
     private void show(RestorePlan plan) {

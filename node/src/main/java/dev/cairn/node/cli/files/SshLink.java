@@ -8,13 +8,13 @@ import dev.cairn.text.Printable;
 import dev.cairn.text.Reason;
 import dev.cairn.trees.mirror.SourceAddress;
 import dev.cairn.trees.mirror.SourceLink;
+import dev.cairn.util.RateLimit;
 import dev.cairn.util.Threads;
 import java.io.FilterInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.time.Duration;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.NullMarked;
 import picocli.CommandLine.Option;
@@ -24,6 +24,7 @@ import picocli.CommandLine.Option;
 final class SshLink implements SourceLink {
     private static final int MESSAGE_CHARS_MAX = 600;
     private static final Duration ENDS_WITHIN = Duration.ofSeconds(2);
+    private static final Duration BURST = Duration.ofMillis(100);
     /// Without these, a dead link or a prompt would hold the mirror's lock for ever. A forwarded agent would give the source a login.
     private static final String SSH_OPTIONS = " -Tax -o BatchMode=yes -o ConnectTimeout=60 -o ServerAliveInterval=30";
 
@@ -36,8 +37,8 @@ final class SshLink implements SourceLink {
     private final Process process;
     private final Thread errorReader;
     private final long bytesPerSecond;
+    private final RateLimit limit = new RateLimit(System.nanoTime());
     private volatile String lastWords = "";
-    private long dueNanos = System.nanoTime();
 
     /// @param bytesPerSecond 0 for no limit
     SshLink(Options options, SourceAddress source, long bytesPerSecond, Environment environment) throws IOException {
@@ -82,19 +83,11 @@ final class SshLink implements SourceLink {
                 if (count < 0) {
                     throw ended();
                 }
-                throttle(count);
+                long nowNanos = System.nanoTime();
+                LockSupport.parkNanos(limit.charge(bytesPerSecond, count, nowNanos - BURST.toNanos(), nowNanos));
                 return count;
             }
         };
-    }
-
-    /// An idle time earns a burst of a tenth of a second at most.
-    private void throttle(int bytes) {
-        if (bytesPerSecond > 0) {
-            long secondNanos = TimeUnit.SECONDS.toNanos(1);
-            dueNanos = Math.max(dueNanos, System.nanoTime() - secondNanos / 10) + bytes * secondNanos / bytesPerSecond;
-            LockSupport.parkNanos(dueNanos - System.nanoTime());
-        }
     }
 
     @Override

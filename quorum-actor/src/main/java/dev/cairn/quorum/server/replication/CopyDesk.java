@@ -23,6 +23,7 @@ import dev.cairn.replication.map.Losses;
 import dev.cairn.replication.map.OverwriteRule;
 import dev.cairn.replication.map.VerificationState;
 import dev.cairn.replication.planner.Spread;
+import dev.cairn.util.RateLimit;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -88,9 +89,9 @@ final class CopyDesk {
     /// The next tick looks for free blocks from this copy and block on. Null: from the first copy.
     private Copy sweepCopy;
     private long sweepBlock;
+    private final RateLimit limit = new RateLimit(0);
     private long jobsGiven;
     private long copiedBytes;
-    private long nextJobAtNanos;
 
     /// @param works whether a mount is heard and not given up
     CopyDesk(ServerState state, MapDesk maps, DeviceDesk devices, LongPredicate works) {
@@ -106,7 +107,7 @@ final class CopyDesk {
     }
 
     void startTerm(long nowNanos) {
-        nextJobAtNanos = nowNanos;
+        limit.restart(nowNanos);
     }
 
     /// What jobs have copied in this term.
@@ -253,7 +254,7 @@ final class CopyDesk {
 
     /// The job that the mount has, or a new one: the blocks with the fewest copies first, and of those the nearest to the mount.
     Optional<CopyJob> claim(long rid, long nowNanos) {
-        if (!jobs.containsKey(rid) && nowNanos - nextJobAtNanos >= 0) {
+        if (!jobs.containsKey(rid) && limit.isDue(nowNanos)) {
             errors.phases().stream().flatMap(phase -> best(rid, phase, nowNanos).stream()).findFirst()
                     .ifPresent(best -> give(rid, best, nowNanos));
         }
@@ -425,8 +426,7 @@ final class CopyDesk {
         best.targets.forEach(target -> openings.put(target, maps.map().device(target.device()).getOpening()));
         jobs.put(rid, new Job(job.build(), best.copy, openings, new ExtentSet(best.blocks), needsProof));
         long bytes = best.copy.bytes(Extent.blocks(best.blocks)) * best.targets.size();
-        long lateNanos = Math.min(nowNanos - nextJobAtNanos, BURST.toNanos());
-        nextJobAtNanos = nowNanos - lateNanos + bytes * Duration.ofSeconds(1).toNanos() / bytesPerSecond();
+        limit.charge(bytesPerSecond(), bytes, nowNanos - BURST.toNanos(), nowNanos);
     }
 
     void ended(DecisionDraft draft, long rid, CopyJobEnded ended, long nowNanos) {

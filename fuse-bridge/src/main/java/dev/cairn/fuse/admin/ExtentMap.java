@@ -1,4 +1,4 @@
-package dev.cairn.trees.tree;
+package dev.cairn.fuse.admin;
 
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.AdminRequest;
@@ -16,15 +16,15 @@ public final class ExtentMap {
     /// The bytes from an offset up to `end` are all data, or all a hole. Unwritten blocks count as a hole.
     public record Span(boolean isHole, long end) {}
 
-    private final FileHandle handle;
+    private final AdminClient client;
     private final long ino;
     private final long size;
     private final ArrayDeque<MapExtentsReply.Row> rows = new ArrayDeque<>();
     private boolean more = true;
 
-    /// @param ino as for [FileHandle#stat]
-    public ExtentMap(FileHandle handle, long ino, long size) {
-        this.handle = handle;
+    /// @param ino as for [AdminClient#stat]
+    public ExtentMap(AdminClient client, long ino, long size) {
+        this.client = client;
         this.ino = ino;
         this.size = size;
     }
@@ -41,7 +41,7 @@ public final class ExtentMap {
             rows.removeFirst();
         }
         if (rows.isEmpty() && more) {
-            var page = handle.ask(AdminRequest.newBuilder().setIno(ino)
+            var page = client.ask(AdminRequest.newBuilder().setIno(ino)
                     .setMapExtents(MapExtents.newBuilder().setFirstBlock(offset / BLOCK))).getMapExtents();
             rows.addAll(page.getRowsList());
             more = page.getMore();

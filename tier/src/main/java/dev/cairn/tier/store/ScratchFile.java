@@ -1,4 +1,4 @@
-package dev.cairn.maintenance.repair;
+package dev.cairn.tier.store;
 
 import dev.cairn.filesystem.repair.SortedStore;
 import dev.cairn.transaction.items.Key;
@@ -22,12 +22,17 @@ public final class ScratchFile implements Supplier<SortedStore>, AutoCloseable {
     private int maps;
 
     public ScratchFile(Path directory) throws IOException {
-        Path file = Files.createTempFile(directory, "cairn-repair", ".scratch");
-        // Without a background thread the writer saves by itself, so unsaved changes cannot outgrow the heap.
-        store = new MVStore.Builder().fileName(file.toString()).cacheSize(CACHE_MIB).autoCommitDisabled().open();
+        store = open(directory, CACHE_MIB);
+    }
+
+    /// Without a background thread the writer has to save by itself, so unsaved changes cannot outgrow the heap.
+    public static MVStore open(Path directory, int cacheMib) throws IOException {
+        Path file = Files.createTempFile(directory, "cairn", ".scratch");
+        var store = new MVStore.Builder().fileName(file.toString()).cacheSize(cacheMib).autoCommitDisabled().open();
         Files.delete(file);
         store.setVersionsToKeep(0);
         store.setRetentionTime(0);
+        return store;
     }
 
     @Override
