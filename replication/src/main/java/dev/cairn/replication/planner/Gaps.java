@@ -41,7 +41,16 @@ final class Gaps {
 
     /// How many gaps one step of the planner may cut out of their chunks. Each cut adds two entries to the map, whose size is limited.
     static long countMax(ChunkMap map) {
-        return Math.min(COUNT_MAX, (FURTHER_PIECES_MAX + CHUNKS_PER_DEVICE_MAX * map.devices().size() - map.chunkCount()) / 2);
+        return Math.min(COUNT_MAX, entriesLeft(map) / 2);
+    }
+
+    /// How many short chunks the map may still get. They leave enough entries for the gaps of several rebuilds.
+    static long shortChunksMax(ChunkMap map) {
+        return entriesLeft(map) - FURTHER_PIECES_MAX / 4;
+    }
+
+    private static long entriesLeft(ChunkMap map) {
+        return FURTHER_PIECES_MAX + CHUNKS_PER_DEVICE_MAX * map.devices().size() - map.chunkCount();
     }
 
     /// Gaps of at least so many bytes together, or none.

@@ -297,6 +297,11 @@ public final class Placement {
             return CopiesReport.ConversionWait.FOR_NOTHING;
         }
         Rebalancing.evenOutMetadata(draft, pieces, pools.policy().metadataBlocks() * Role.METADATA.blockBytes(), health::isRegular);
+        // Short chunks cost entries of the map, so they get only the room that nothing else wants, and that no move will join.
+        if (draft.changed.isEmpty() && !pass.lacksRoom && !health.converts && !isMetadataTight(pools)
+                && map.chunksWithLeavingCopies().isEmpty()) {
+            draft.growDataInShortPlaces();
+        }
         return CopiesReport.ConversionWait.FOR_ROOM;
     }
 

@@ -208,8 +208,7 @@ final class StepDraft {
     boolean addChunk(Addresses addresses, ToLongFunction<Domain> roomUnits, long unitsMin) {
         var space = addresses.space;
         var layout = spread.layout(space);
-        long unitsMax = space == Role.METADATA ? chunkUnits
-                : Math.min(chunkUnits, (growthBytesMax - addresses.givenBlocks * space.blockBytes()) / layout.k() / Room.UNIT_BYTES);
+        long unitsMax = space == Role.METADATA ? chunkUnits : Math.min(chunkUnits, growthUnitsLeft(layout));
         var found = unitsMax < unitsMin ? Optional.<Places>empty() : findPlaces(layout, roomUnits, unitsMin, unitsMax);
         found.ifPresent(places -> {
             var blocks = addresses.take(Room.blocks(space, places.units * layout.k()), layout.k());
@@ -224,5 +223,22 @@ final class StepDraft {
         while (grows && !isFull()) {
             grows = addChunk(dataAddresses, roomUnits, Math.ceilDiv(chunkUnits, 16));
         }
+    }
+
+    /// Gaps that were cut out, and short pieces that have moved away, leave places that are too short for an ordinary chunk.
+    /// Makes short chunks from those places, until less than a quarter of a chunk is left.
+    void growDataInShortPlaces() {
+        var layout = spread.layout(Role.DATA);
+        long countLeft = Gaps.shortChunksMax(map);
+        while (countLeft-- > 0 && !isFull()
+                && Math.min(growthUnitsLeft(layout), layout.longestCopy(room.measure(domain -> domain.freeUnits))) >= chunkUnits / 4) {
+            if (!addChunk(dataAddresses, domain -> domain.freeUnits, 1)) {
+                return;
+            }
+        }
+    }
+
+    private long growthUnitsLeft(Layout layout) {
+        return (growthBytesMax - dataAddresses.givenBlocks * Role.DATA.blockBytes()) / layout.k() / Room.UNIT_BYTES;
     }
 }

@@ -104,6 +104,24 @@ class CompactionTest {
         return volume.report().getUnderprotectedBytes() == 0;
     }
 
+    /// The removal cuts the chunks at their short gaps. The pieces then move to the new disk, and leave short places behind.
+    @ParameterizedTest
+    @ValueSource(strings = {"4+2", "3"})
+    void a_new_disk_gives_the_announced_size_after_chunks_were_cut_into_short_pieces(String form) {
+        make(form, 1, form.equals("3") ? 4 : 7);
+        perforate(form.equals("3") ? 48 : 128, 0.45, 1);
+        volume.snapshot(false);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(3)).getRefused().getWhy()).isEmpty();
+        settle();
+        assertThat(volume.map.chunkCount()).as("entries of the map").isGreaterThan(300);
+        int nr = volume.map.nextDeviceNr();
+        long announcedBytes = volume.order(ManageCopies.newBuilder().addAdd(volume.device("a", 256 * MIB))).getCopiesReport().getOutlook()
+                .getDataBytes();
+        volume.setOut(nr, false);
+        settle();
+        assertThat(volume.totalBytes(Role.DATA)).isCloseTo(announcedBytes, within(announcedBytes / 20));
+    }
+
     @Test
     void a_rebuild_fits_or_not_as_the_forecast_has_said() {
         var seen = new TreeMap<String, Integer>();
