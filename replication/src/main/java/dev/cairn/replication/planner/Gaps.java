@@ -50,7 +50,7 @@ final class Gaps {
     }
 
     private static long entriesLeft(ChunkMap map) {
-        return FURTHER_PIECES_MAX + CHUNKS_PER_DEVICE_MAX * map.devices().size() - map.chunkCount();
+        return FURTHER_PIECES_MAX + (long) CHUNKS_PER_DEVICE_MAX * map.devices().size() - map.chunkCount();
     }
 
     /// Gaps of at least so many bytes together, or none.

@@ -30,7 +30,7 @@ final class Rebalancing {
     /// Aims at the largest volume that the devices allow.
     static Rebalancing forGrowth(StepDraft draft) {
         var layout = draft.spread.layout(Role.DATA);
-        long reachable = layout.longestCopy(draft.room.measure(domain -> domain.projectedUnits() + domain.dataUnits));
+        long reachable = layout.longestCopy(draft.room.measure(domain -> domain.projectedUnits() + domain.dataBytes / Room.UNIT_BYTES));
         return new Rebalancing(draft, Math.max(0, reachable - placedUnits(draft)));
     }
 
@@ -39,7 +39,8 @@ final class Rebalancing {
     /// @param metadataBytes the size of that space
     static void evenOutMetadata(StepDraft draft, List<Piece> pieces, long metadataBytes, Predicate<Chunk> isRegular) {
         var layout = draft.spread.layout(Role.DATA);
-        long shareUnits = draft.spread.dataCapacityBytes(metadataBytes) / layout.k() / Room.UNIT_BYTES - placedUnits(draft);
+        long shareUnits = Math.min(draft.spread.dataCapacityBytes(metadataBytes) / layout.k() / Room.UNIT_BYTES - placedUnits(draft),
+                Layout.total(draft.room.measure(Domain::projectedUnits)) / layout.copies());
         if (layout.code().hasParity() && draft.changed.isEmpty() && shareUnits > draft.chunkUnits / 4) {
             new Rebalancing(draft, shareUnits).moveParts(pieces, isRegular.and(chunk -> chunk.space() == Role.METADATA));
         }
@@ -94,7 +95,7 @@ final class Rebalancing {
     }
 
     private static long placedUnits(StepDraft draft) {
-        return Layout.total(draft.room.measure(domain -> domain.dataUnits)) / draft.spread.copies(Role.DATA);
+        return Layout.total(draft.room.measure(domain -> domain.dataBytes)) / Room.UNIT_BYTES / draft.spread.copies(Role.DATA);
     }
 
     private List<Domain> receivers() {

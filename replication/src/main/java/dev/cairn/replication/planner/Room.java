@@ -37,8 +37,8 @@ final class Room {
         long droppedUnits;
         /// Taken by chunks that are not wholly free.
         long usedUnits;
-        /// Taken by copies of data that stay.
-        long dataUnits;
+        /// Taken by copies of data that stay. Short copies share units, so the sum of their units would be too high.
+        long dataBytes;
 
         /// One of its devices, which stands for all in a [Layout].
         int nr() {
@@ -107,7 +107,7 @@ final class Room {
             if (chunk.leaving().contains(copy)) {
                 domain(copy).comingUnits += sign * units(chunk, copy.k());
             } else if (chunk.space() == Role.DATA) {
-                domain(copy).dataUnits += sign * units(chunk, copy.k());
+                domain(copy).dataBytes += sign * copy.bytes(chunk.blocks().count());
             }
         }
     }

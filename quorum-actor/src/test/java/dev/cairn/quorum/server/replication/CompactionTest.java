@@ -122,6 +122,20 @@ class CompactionTest {
         assertThat(volume.totalBytes(Role.DATA)).isCloseTo(announcedBytes, within(announcedBytes / 20));
     }
 
+    /// Each chunk of 4+2 needs all six disks, so the metadata has to be evened out.
+    @Test
+    void a_conversion_of_short_pieces_gives_the_announced_size() {
+        make("3", 1, 7);
+        perforate(40, 0.35, 1);
+        volume.snapshot(true);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(5)).getRefused().getWhy()).isEmpty();
+        settle();
+        long announcedBytes = order(Code.parse("4+2").applyTo(volume.map.policy().toBuilder())).getCopiesReport().getOutlook()
+                .getDataBytes();
+        settle();
+        assertThat(volume.totalBytes(Role.DATA)).isCloseTo(announcedBytes, within(announcedBytes / 14));
+    }
+
     @Test
     void a_rebuild_fits_or_not_as_the_forecast_has_said() {
         var seen = new TreeMap<String, Integer>();
