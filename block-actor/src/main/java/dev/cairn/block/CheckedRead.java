@@ -7,9 +7,20 @@ import java.lang.foreign.MemorySegment;
 ///
 /// @param everyCopy read all copies, past the caches, also when the first one is good
 /// @param view      the committed state in which the caller has found the blocks, or null. Reads of one view may share a read-ahead
-public record CheckedRead(long byteOffset, MemorySegment into, boolean everyCopy, Check check, Object view) {
+/// @param speculative see [#speculative(long, MemorySegment, Object)]
+public record CheckedRead(long byteOffset, MemorySegment into, boolean everyCopy, Check check, Object view, boolean speculative) {
+    public CheckedRead(long byteOffset, MemorySegment into, boolean everyCopy, Check check, Object view) {
+        this(byteOffset, into, everyCopy, check, view, false);
+    }
+
     public CheckedRead(long byteOffset, MemorySegment into, boolean everyCopy, Check check) {
         this(byteOffset, into, everyCopy, check, null);
+    }
+
+    /// A read that no program has asked for, of blocks that may have been freed meanwhile. Its caller checks the bytes when it uses them.
+    /// The read has a stream's priority, waits for no device that is out, reports no damage, and is not accepted after any trouble.
+    public static CheckedRead speculative(long byteOffset, MemorySegment into, Object view) {
+        return new CheckedRead(byteOffset, into, false, (_, _) -> true, view, true);
     }
 
     /// The caller's knowledge of the blocks.

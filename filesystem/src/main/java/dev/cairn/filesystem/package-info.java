@@ -10,4 +10,6 @@
 ///     names   lookup, create, link, unlink, rename; orphans and deleted files
 ///     (here)  items and their bytes: [Keys], [Inode], [Directories], [Extents]; getattr and setattr ([Attributes]); [Xattrs]; the check
 ///     values  arguments and constants of the calls
+///
+/// Above them all, `prefetch` fetches small files ahead of programs, on threads of its own.
 package dev.cairn.filesystem;

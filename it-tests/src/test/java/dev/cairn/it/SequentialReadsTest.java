@@ -134,6 +134,30 @@ class SequentialReadsTest {
         assertIsOverwritten(155, "next view");
     }
 
+    private boolean prefetch(long first, int blocks) throws DeviceException {
+        var into = Arena.ofAuto().allocate((long) blocks * BLOCK, BLOCK);
+        boolean accepted = space.readChecked(CheckedRead.speculative(first * BLOCK, into, "view")).accepted();
+        for (int nr = 0; accepted && nr < blocks; nr++) {
+            assertThat(into.asSlice((long) nr * BLOCK, BLOCK).mismatch(contents(first + nr))).isEqualTo(-1);
+        }
+        return accepted;
+    }
+
+    @Test
+    void the_prefetches_of_small_directories_share_the_read_ahead() throws DeviceException {
+        for (long block = BLOCKS.start(); block < BLOCKS.end(); block += 4) {
+            assertThat(prefetch(block, 4)).isTrue();
+        }
+        assertThat(roundTrips).isLessThan(40);
+    }
+
+    @Test
+    void a_prefetch_gives_up_at_a_bad_sector_and_reports_nothing() throws DeviceException {
+        disks.get(1).failReads(new Extent(250, 1));
+        assertThat(prefetch(490, 20)).isFalse();
+        assertThat(reader.chunks().takeDamage()).isEmpty();
+    }
+
     @Test
     void rot_and_a_bad_sector_are_read_round_and_reported_exactly() throws DeviceException {
         disks.get(1).corrupt(FRAGMENTS.get(1).byteOffset(155), 1);

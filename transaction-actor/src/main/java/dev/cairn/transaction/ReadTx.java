@@ -15,6 +15,12 @@ public interface ReadTx extends Items {
     /// such locks together. Never throws, and never waits.
     default void wantLock(long dir, long ino) {}
 
+    /// Stands for this mount's present hold of the lock on `ino`. While it stays the same object, no other mount changes the file, and
+    /// the file's blocks move only together with its data_version. Null if [#lockToRead] would have to wait. Never throws, and never asks.
+    default Object tenure(long ino) {
+        return null;
+    }
+
     /// Says that `key` will be asked for: what is missing for it is fetched together with whatever else the attempt turns
     /// out to lack, instead of one restart for each. Never throws, never waits, and costs nothing while nothing is missing.
     void want(Key key);

@@ -26,6 +26,11 @@ public record SnapshotTx(CommittedItems committed, long seq, BlockDevice device,
     public void lockToRead(long ino) {}
 
     @Override
+    public Object tenure(long ino) {
+        return committed.runs;
+    }
+
+    @Override
     public void answerAfterCommit(long committedSeq) {}
 
     @Override

@@ -133,6 +133,9 @@ public interface Tx extends ReadTx {
     /// [DataPin] taken before has been released.
     void freeData(Extent blocks);
 
+    /// The file gives up blocks and keeps its data_version, which ends its [#tenure].
+    default void blocksMoved(long ino) {}
+
     /// Blocks of a file are no longer offline, whatever has become of them: who waits for their contents looks again when the
     /// operation has ended.
     void contentsCame(long ino, long block, long count);

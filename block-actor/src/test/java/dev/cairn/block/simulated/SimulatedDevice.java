@@ -10,6 +10,7 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 import java.util.SplittableRandom;
+import java.util.concurrent.atomic.LongAdder;
 
 /// A device in memory with a volatile cache: reads see every write, but a power cut keeps only what was flushed, and
 /// of the rest whatever it likes. Everything that happens is recorded, so that a test can run a workload once and then
@@ -50,6 +51,10 @@ public final class SimulatedDevice implements BlockDevice {
     public record Flush(long at, boolean succeeded) implements Event {}
 
     private record Fault(Set<Operation> operations, Extent blocks, String reason) {}
+
+    public final LongAdder reads = new LongAdder(), readBytes = new LongAdder();
+    /// Runs before each read that may wait, and holds up no other call.
+    public volatile Runnable beforeRead = () -> {};
 
     private final String name;
     private final int blockBytes;
@@ -97,7 +102,14 @@ public final class SimulatedDevice implements BlockDevice {
     }
 
     @Override
-    public synchronized void read(long byteOffset, MemorySegment into) throws DeviceException {
+    public void read(long byteOffset, MemorySegment into) throws DeviceException {
+        beforeRead.run();
+        readNow(byteOffset, into);
+    }
+
+    private synchronized void readNow(long byteOffset, MemorySegment into) throws DeviceException {
+        reads.increment();
+        readBytes.add(into.byteSize());
         admit(Operation.READ, byteOffset, into.byteSize(), into);
         var bytes = new byte[Math.toIntExact(into.byteSize())];
         now.read(byteOffset, bytes);
@@ -107,7 +119,7 @@ public final class SimulatedDevice implements BlockDevice {
     @Override
     public synchronized boolean readWithoutWaiting(long byteOffset, MemorySegment into) throws DeviceException {
         if (cacheCold) return false;
-        read(byteOffset, into);
+        readNow(byteOffset, into);
         return true;
     }
 

@@ -1,2 +1,2 @@
-/// The one client of a mounted volume, [VolumeClient]. Unlike the rest of this module, its methods wait.
+/// The one client of a mounted volume, [VolumeClient]. Unlike the packages below it, its methods wait.
 package dev.cairn.filesystem.client;

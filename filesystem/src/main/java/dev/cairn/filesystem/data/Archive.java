@@ -80,6 +80,7 @@ public final class Archive {
         var taken = Extents.take(tx, inode, from, end, EXTENTS_PER_STEP, keepPreallocated ? Mapping::online : Mapping::mapped);
         for (var part : taken.parts()) {
             tx.freeData(part.blocks());
+            tx.blocksMoved(ino);
             Checksums.remove(tx, inode, part);
             if (part.online()) Extents.add(tx, inode, Mapping.offline(part.first(), part.count(), version));
         }

@@ -24,16 +24,21 @@ public final class DataIo {
     /// As [#read], if that takes no waiting for the disk.
     /// @return false when it would, or when a block is bad: `into` is undefined, call [#read] from a thread that may wait
     public static boolean tryReadNow(DataPlan plan, MemorySegment into) throws DeviceException {
-        return read(plan, into, false);
+        return read(plan, into, false, null);
+    }
+
+    /// As [#tryReadNow], from a copy of all the file's blocks in place of the device.
+    public static boolean tryReadFrom(MemorySegment fileBlocks, DataPlan plan, MemorySegment into) throws DeviceException {
+        return read(plan, into, false, fileBlocks);
     }
 
     /// Reads [DataPlan#bytes] bytes to the start of `into`. The rest of `into` is undefined afterwards.
     /// @throws ChecksumException for the first block that is damaged in all its copies
     public static void read(DataPlan plan, MemorySegment into) throws DeviceException {
-        read(plan, into, true);
+        read(plan, into, true, null);
     }
 
-    private static boolean read(DataPlan plan, MemorySegment into, boolean mayWait) throws DeviceException {
+    private static boolean read(DataPlan plan, MemorySegment into, boolean mayWait, MemorySegment fileBlocks) throws DeviceException {
         long at = plan.offset;
         for (var mapping : plan.stored) {
             zero(into, at - plan.offset, mapping.first() * BLOCK - plan.offset);
@@ -42,7 +47,10 @@ public final class DataIo {
                 long block = at / BLOCK, done = at - plan.offset;
                 long whole = at % BLOCK != 0 ? 0 : Math.min(mapping.end() - block, (into.byteSize() - done) / BLOCK);
                 var blocks = whole > 0 ? into.asSlice(done, whole * BLOCK) : SCRATCH.get();
-                if (!readBlocks(plan, block, mapping.physicalAt(block), blocks, mayWait)) return false;
+                boolean good = fileBlocks == null ? readBlocks(plan, block, mapping.physicalAt(block), blocks, mayWait)
+                        : firstBad(blocks.copyFrom(fileBlocks.asSlice(block * BLOCK, blocks.byteSize())), plan.sums,
+                                (int) (block - plan.offset / BLOCK)) < 0;
+                if (!good) return false;
                 long next = Math.min(plan.end(), block * BLOCK + blocks.byteSize());
                 if (whole == 0) MemorySegment.copy(blocks, at % BLOCK, into, done, next - at);
                 at = next;

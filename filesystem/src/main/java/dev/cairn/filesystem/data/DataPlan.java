@@ -63,7 +63,8 @@ public final class DataPlan {
     Kind kind = Kind.READ;
     long ino, offset, bytes;
     /// The inode's fields as the plan saw them.
-    long sizeSeen, zeroFrom, dataVersion;
+    long sizeSeen, zeroFrom, dataVersion, home;
+    Object tenure;
     private DataPin pin;
 
     /// Of a read: the online blocks in the order of the file, and the sums from the block with the first byte on.
@@ -110,6 +111,20 @@ public final class DataPlan {
     /// The size of the file when the read or write was planned.
     public long fileBytes() {
         return sizeSeen;
+    }
+
+    public long dataVersion() {
+        return dataVersion;
+    }
+
+    /// A directory that names the file.
+    public long home() {
+        return home;
+    }
+
+    /// Of a read with stored blocks: see [dev.cairn.transaction.ReadTx#tenure].
+    public Object tenure() {
+        return tenure;
     }
 
     /// Whether a read has blocks of formats 1 and 2 that no checksum covers.
@@ -182,6 +197,8 @@ public final class DataPlan {
         sizeSeen = inode.size;
         zeroFrom = inode.zeroFrom;
         dataVersion = inode.dataVersion;
+        home = inode.home;
+        tenure = null;
         bytes = 0;
         firstSums = null;
         copies = Findings.GOOD;

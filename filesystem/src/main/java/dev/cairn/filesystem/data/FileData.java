@@ -42,6 +42,7 @@ public final class FileData {
         if (plan.stored.isEmpty()) return;
         if (plan.bytes >= Disk.STREAM_READ_BYTES) Checksums.prefetch(tx, inode, first, end);
         plan.sums = Checksums.get(tx, ino, first, end);
+        plan.tenure = tx.tenure(ino);
         plan.pin(tx.pinToRead());
     }
 

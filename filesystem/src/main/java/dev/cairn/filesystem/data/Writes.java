@@ -316,6 +316,7 @@ public final class Writes {
             }
         }
         if (plan.kind == Kind.REWRITE) {
+            tx.blocksMoved(inode.ino);
             Inodes.storeUnchanged(tx, inode);
             return Outcome.DONE;
         }

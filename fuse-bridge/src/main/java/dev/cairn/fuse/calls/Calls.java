@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Preallocation;
+import dev.cairn.filesystem.prefetch.Prefetcher;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.cache.Coherence;
 import dev.cairn.fuse.cache.FileHandles;
@@ -107,6 +108,7 @@ public final class Calls implements RequestHandler {
     public final Coherence coherence;
     public final Losses losses;
     final Counter checksumErrors;
+    final Prefetcher prefetcher;
     /// Makes the call for one of Cairn's own ioctls.
     final Function<Request, Call> admin;
     /// The data device is on another machine: the first write finds out.
@@ -139,6 +141,7 @@ public final class Calls implements RequestHandler {
         this.cpuLatency = cpuLatency;
         checksumErrors = Counter.builder("cairn.data.checksum.errors").description("Requests that met a wrong checksum").register(registry);
         metrics = new FuseMetrics(registry, settings.mount(), known, settings.transport());
+        prefetcher = new Prefetcher(client, settings.mount(), registry);
         if (cpuLatency != null) metrics.promptFor(cpuLatency);
         connectionFiles = new ConnectionFiles(settings.device());
         backlog = new Backlog(connectionFiles::unanswered);
@@ -261,6 +264,7 @@ public final class Calls implements RequestHandler {
     /// @param answered whether all requests are
     /// @return false when somebody may still use the connection
     public boolean end(boolean answered, Duration timeout) throws InterruptedException {
+        prefetcher.close();
         for (long ino : known.drainUnlinked()) reclaimer.delete(ino);
         if (answered) recallFiles.deleteAll();
         if (!reclaimer.awaitIdle(timeout)) log.info("{}: deleted files are still being freed; the next mount continues that", settings.mount());

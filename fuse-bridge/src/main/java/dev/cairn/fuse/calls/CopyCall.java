@@ -7,6 +7,7 @@ import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.Allocation;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.prefetch.Prefetcher;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
@@ -74,9 +75,11 @@ final class CopyCall implements Call {
 
     private void copyData(DataPlan plan) {
         try {
-            calls.client.read(plan, request.buffer.payload());
+            calls.prefetcher.read(Prefetcher.LIVE, plan, request.buffer.payload(), request);
         } catch (DeviceException e) {
             throw calls.ioFailed(plan, "read", e);
+        } finally {
+            plan.release();
         }
         var writing = new Writing(request, toNode, toOffset + copied, plan.bytes(), Writing.Mode.AT_OFFSET, request.killPriv());
         try {

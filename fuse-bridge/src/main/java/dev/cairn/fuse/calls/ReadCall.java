@@ -4,9 +4,9 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.OperationKind;
-import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.prefetch.Prefetcher;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
@@ -63,11 +63,7 @@ final class ReadCall implements Call {
         // Several pages are read-ahead. Its failure reaches no program, and leaves neither zeros nor a wrong size behind.
         if (cached && offset > plan.fileBytes() && size > Libc.pageBytes()) throw Errno.ESTALE.failure();
         try {
-            var payload = request.buffer.payload();
-            if (plan.bytes() > 0 && !(request.isOnReader() && DataIo.tryReadNow(plan, payload))) {
-                request.mayWaitForDevice();
-                DataIo.read(plan, payload);
-            }
+            if (plan.bytes() > 0) calls.prefetcher.read(Prefetcher.LIVE, plan, request.buffer.payload(), request);
         } catch (DeviceException e) {
             throw calls.ioFailed(plan, "read", e);
         }

@@ -13,6 +13,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.isOneWay;
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.prefetch.Prefetcher;
 import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
@@ -46,7 +47,7 @@ import org.slf4j.LoggerFactory;
 ///     waiter:                      serve again -> reply
 ///
 /// Either may leave the reply to a third thread: see [#replyAfter].
-public final class Request implements RequestHandler.Exchange, KillPriv {
+public final class Request implements RequestHandler.Exchange, KillPriv, Prefetcher.Reader {
     private static final Logger log = LoggerFactory.getLogger(Request.class);
 
     public final Calls calls;
@@ -311,7 +312,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     }
 
     /// As [#mayWait], for a transfer of file data. It stays on a reader while another one is free, which saves a wake-up.
-    void mayWaitForDevice() {
+    @Override
+    public void mayWaitForDevice() {
         if (onReader && !keepsReader) keepsReader = calls.waitingReaders.tryAcquire();
         if (!keepsReader) mayWait();
         beginWait();
@@ -320,6 +322,16 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     private void freeReader() {
         if (keepsReader) calls.waitingReaders.release();
         keepsReader = false;
+    }
+
+    @Override
+    public boolean prefersNotToWait() {
+        return onReader;
+    }
+
+    @Override
+    public int thread() {
+        return buffer.pid();
     }
 
     boolean isOnReader() {

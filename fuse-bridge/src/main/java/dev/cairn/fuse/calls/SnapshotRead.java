@@ -11,6 +11,7 @@ import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.data.StandIns;
+import dev.cairn.filesystem.prefetch.Prefetcher;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
@@ -72,7 +73,7 @@ final class SnapshotRead {
                 FileData.planRead(view, inode.ino, position, offline.block * BLOCK - position, plan);
             }
             try {
-                transfer();
+                transfer(nr);
             } catch (DeviceException e) {
                 if (damaged) recallDamaged(e, until);
                 damaged = true;
@@ -120,7 +121,7 @@ final class SnapshotRead {
             position = offlineEnd;
         } else {
             try {
-                transfer();
+                transfer(Prefetcher.LIVE);
             } catch (DeviceException e) {
                 report(e);
                 throw Errno.EIO.failure();
@@ -133,8 +134,12 @@ final class SnapshotRead {
         if (from < to) into.asSlice(from - offset, to - from).fill((byte) 0);
     }
 
-    private void transfer() throws DeviceException {
-        calls.client.read(plan, into.asSlice(position - offset));
+    private void transfer(int plannedInNr) throws DeviceException {
+        try {
+            calls.prefetcher.read(plannedInNr, plan, into.asSlice(position - offset), request);
+        } finally {
+            plan.release();
+        }
         // A server of version 0.6 may have broken the lease, and only a checksum would show that.
         if (plan.lacksChecksums()) calls.client.snapshots.require(nr, false);
         position += plan.bytes();

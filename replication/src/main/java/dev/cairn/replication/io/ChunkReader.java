@@ -161,9 +161,37 @@ final class ChunkReader {
 
     Findings readChecked(CheckedRead read) throws DeviceException {
         try {
-            return readChecked(read, 0, read.into().byteSize(), Long.MAX_VALUE);
+            return read.speculative() ? speculate(read) : readChecked(read, 0, read.into().byteSize(), Long.MAX_VALUE);
         } finally {
             io.endWait();
+        }
+    }
+
+    private Findings speculate(CheckedRead read) throws DeviceException {
+        for (long done = 0; done < read.into().byteSize(); ) {
+            long byteOffset = read.byteOffset() + done;
+            var route = route(byteOffset, read.into().byteSize() - done);
+            if (route == null || route.targets().isEmpty()) {
+                return Findings.BAD;
+            }
+            var piece = ChunkedDevice.piece(route, byteOffset, read.into().asSlice(done));
+            if (!readSequential(read, route, byteOffset, piece)
+                    && !readOnce(route, preferred(route), new DeviceOperation.Read(byteOffset, piece, false, IoPriority.STREAM))) {
+                return Findings.BAD;
+            }
+            done += piece.byteSize();
+        }
+        return Findings.GOOD;
+    }
+
+    /// Returns false after any trouble. A program's exact read then finds out which blocks are bad, and reports them.
+    private boolean readOnce(Route route, List<Target> sources, DeviceOperation.Read read) throws DeviceException {
+        try (var reads = new CopyReads(io, route, sources, read).hedged(read.priority() == IoPriority.STREAM ? streamReads : smallReads)) {
+            if (!reads.awaitEnough() || reads.failure() != null) {
+                return false;
+            }
+            reads.decode();
+            return true;
         }
     }
 
@@ -199,9 +227,7 @@ final class ChunkReader {
             throws DeviceException {
         boolean compares = read.everyCopy() || metDamage.get();
         int firstIndex = (int) (start / space.blockBytes());
-        if (read.view() != null && !compares && gainsFromReadAhead(route)
-                && io.sequentialReads.read(read.view(), read.byteOffset() + start, piece, bytes -> readAhead(route, bytes))
-                && read.check().accepts(firstIndex, piece)) {
+        if (!compares && readSequential(read, route, read.byteOffset() + start, piece) && read.check().accepts(firstIndex, piece)) {
             return Findings.GOOD;
         }
         try (var reads = reads(route, read.byteOffset() + start, piece, read.everyCopy())) {
@@ -235,25 +261,26 @@ final class ChunkReader {
         }
     }
 
+    private boolean readSequential(CheckedRead read, Route route, long byteOffset, MemorySegment piece) throws DeviceException {
+        return read.view() != null && gainsFromReadAhead(route)
+                && io.sequentialReads.read(read.view(), byteOffset, piece, bytes -> readAhead(route, bytes));
+    }
+
     private boolean gainsFromReadAhead(Route route) {
         return route.complete() && !isStream(route) && route.targets().getFirst().copy().isFragment()
                 && route.targets().stream().anyMatch(target -> io.open(target.device()).isRemote());
     }
 
-    /// Returns no bytes after any trouble. The exact read then finds out which blocks are bad, and reports them.
+    /// Returns no bytes after any trouble.
     private MemorySegment readAhead(Route exact, long bytes) throws DeviceException {
         long byteOffset = exact.blocks().start() * space.blockBytes();
         var route = route(byteOffset, bytes);
         if (route == null || !route.targets().equals(exact.targets())) {
             return MemorySegment.NULL;
         }
-        try (var memory = new TransferMemory(route.bytes()); var reads = new CopyReads(io, route, preferred(exact),
-                new DeviceOperation.Read(byteOffset, memory.segment(), false, IoPriority.INTERACTIVE)).hedged(smallReads)) {
-            if (!reads.awaitEnough() || reads.failure() != null) {
-                return MemorySegment.NULL;
-            }
-            reads.decode();
-            return MemorySegment.ofArray(memory.segment().toArray(ValueLayout.JAVA_BYTE));
+        try (var memory = new TransferMemory(route.bytes())) {
+            return readOnce(route, preferred(exact), new DeviceOperation.Read(byteOffset, memory.segment(), false, IoPriority.INTERACTIVE))
+                    ? MemorySegment.ofArray(memory.segment().toArray(ValueLayout.JAVA_BYTE)) : MemorySegment.NULL;
         }
     }
 

@@ -8,8 +8,8 @@ import java.util.Comparator;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
-/// Read-ahead for small files that lie side by side, as Linux does it for a local disk. With parity each file would otherwise cost a
-/// round trip to another machine. Safe for many threads.
+/// Read-ahead for small files that lie side by side, as Linux does it for a local disk. With parity each small directory would otherwise
+/// cost a round trip to another machine. Safe for many threads.
 ///
 /// The bytes are never stale. The writes of other mounts appear only in a new [view][dev.cairn.block.CheckedRead#view], and this
 /// mount's own writes [drop][#written] them.

@@ -154,6 +154,18 @@ public final class Attempt implements Tx {
     }
 
     @Override
+    public Object tenure(long ino) {
+        var lock = mount.locks.get(lockId(ino));
+        if (lock.held == null) mount.locks.forget(lock);
+        return lock.held == null || lock.revoked && !isInside(lock) ? null : lock.tenure;
+    }
+
+    @Override
+    public void blocksMoved(long ino) {
+        mount.locks.get(lockId(ino)).tenure = new Object();
+    }
+
+    @Override
     public boolean holdsToWrite(long ino) {
         return mount.locks.get(lockId(ino)).covers(LockMode.WRITE);
     }

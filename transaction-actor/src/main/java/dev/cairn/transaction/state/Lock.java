@@ -25,6 +25,8 @@ public final class Lock {
     public long releasedBy;
     /// The last transaction that has changed something under it; 0: none since it was granted.
     long changedIn;
+    /// See [dev.cairn.transaction.ReadTx#tenure].
+    Object tenure = new Object();
     public final HoldTime holdTime = new HoldTime();
     /// Writers that wait for other mounts to hear of a new size.
     public int questions;

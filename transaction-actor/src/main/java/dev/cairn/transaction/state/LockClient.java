@@ -132,6 +132,7 @@ public final class LockClient {
         lock.releasedBy = 0;
         lock.kernelTold = false;
         lock.held = lock.keep;
+        if (lock.held == null) lock.tenure = new Object();
         lock.changedIn = lock.nextFile = 0;
     }
 
