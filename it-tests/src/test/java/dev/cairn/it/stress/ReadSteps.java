@@ -2,6 +2,7 @@ package dev.cairn.it.stress;
 
 import static dev.cairn.it.posix.Linux.O_DIRECT;
 import static dev.cairn.it.posix.Linux.O_RDONLY;
+import static dev.cairn.it.posix.Linux.O_WRONLY;
 import static dev.cairn.it.posix.Linux.PROT_READ;
 import static dev.cairn.it.posix.Posix.SELF;
 import static dev.cairn.it.stress.Answers.same;
@@ -12,10 +13,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
+import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /// Reads through the kernel's cache, past it and through mappings, and compares with the model.
 final class ReadSteps {
-    private static final int HELD_MAX = 4, HELD_MAPPING_BYTES = 8 << 20;
+    private static final int HELD_MAX = 4, HELD_MAPPING_BYTES = 8 << 20, WALKED_FILES = 40;
 
     /// A file that stays open and mapped while other steps change, rename and delete it.
     record Held(int node, Descriptor descriptor, Mapping mapping, Model.File file) {
@@ -36,6 +39,51 @@ final class ReadSteps {
         try (var file = Descriptor.open(target.path(), O_RDONLY | flags)) {
             same("read", file.read(offset, length), Arrays.copyOfRange(bytes, offset, Math.min(bytes.length, offset + length)));
         }
+    }
+
+    /// Reads a directory as a backup does, so that the node prefetches. Writers change the files that come next, and add others.
+    static void inOrderBesideWriters(Run run) throws IOException {
+        SpaceSteps.makeRoom(run);
+        var directory = run.newName();
+        Files.createDirectory(run.side(0).resolve(directory));
+        var contents = new TreeMap<String, byte[]>();
+        var listed = Stream.generate(() -> directory + "/" + Long.toHexString(run.random.nextLong())).limit(WALKED_FILES).toList();
+        int writer = run.anyNode();
+        for (var name : listed) {
+            contents.put(name, run.anyBytes(run.anyLength(3 * Run.BLOCK)));
+            Descriptor.create(run.side(writer).resolve(name), contents.get(name));
+        }
+        run.commit();
+        for (int node = 0; node < run.nodes.count(); node++) {
+            var order = run.oneIn(2) ? listed : List.copyOf(contents.keySet());
+            var added = run.side(run.anyNode()).resolve(directory).resolve("added" + node);
+            var adding = Task.start(() -> Descriptor.create(added, new byte[2 * Run.BLOCK]));
+            for (int nr = 0; nr < order.size(); nr++) {
+                var path = run.side(node).resolve(order.get(nr));
+                same(path + ", in order", Descriptor.readAll(path, run.oneIn(2) ? O_DIRECT : O_RDONLY), contents.get(order.get(nr)));
+                if (run.oneIn(8)) {
+                    var name = order.get((nr + 1 + run.random.nextInt(4)) % order.size());
+                    contents.put(name, changed(run, run.side(run.anyNode()).resolve(name), contents.get(name)));
+                }
+            }
+            adding.join();
+            Run.unlink(added);
+        }
+        listed.forEach(name -> Run.unlink(run.side(0).resolve(name)));
+        Files.delete(run.side(0).resolve(directory));
+    }
+
+    /// Overwrites or appends, and returns the new contents.
+    private static byte[] changed(Run run, Path path, byte[] before) {
+        int offset = run.oneIn(2) ? before.length : run.random.nextInt(before.length);
+        var bytes = run.anyBytes(run.anyLength(Run.BLOCK));
+        run.note(path.getFileName(), offset, bytes.length);
+        try (var file = Descriptor.open(path, O_WRONLY)) {
+            file.writeAll(offset, bytes);
+        }
+        var after = Arrays.copyOf(before, Math.max(before.length, offset + bytes.length));
+        System.arraycopy(bytes, 0, after, offset, bytes.length);
+        return after;
     }
 
     static void holdOpen(Run run) {

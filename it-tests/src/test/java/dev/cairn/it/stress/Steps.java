@@ -29,6 +29,7 @@ final class Steps {
             new Kind("copy", 15, ContentSteps::copy),
             new Kind("fsync", 15, ContentSteps::fsync),
             new Kind("read", 40, ReadSteps::read),
+            new Kind("read-in-order", 2, ReadSteps::inOrderBesideWriters),
             new Kind("hold-open", 10, ReadSteps::holdOpen),
             new Kind("read-held", 25, ReadSteps::readHeld),
             new Kind("compare-tree", 3, ReadSteps::compareTree),
@@ -142,7 +143,8 @@ final class Steps {
     /// A quarter of a round, with these kinds among a few of the common ones.
     static List<Kind> shortRound(List<String> names, Nodes nodes) {
         var common = Stream.of("write", "direct-write", "mapped-write", "append", "fallocate", "read", "create", "rename", "snapshot",
-                "compare-snapshot", "release", "fill", "kept-paths").map(Steps::kind).filter(kind -> isPossible(kind, nodes));
+                "compare-snapshot", "release", "fill", "kept-paths", "read-in-order")
+                .map(Steps::kind).filter(kind -> isPossible(kind, nodes));
         return Stream.concat(common, names.stream().map(Steps::kind))
                 .map(kind -> new Kind(kind.name, Math.ceilDiv(kind.perRound, 4), kind.action)).toList();
     }
