@@ -4,6 +4,7 @@ import dev.cairn.link.Secret.Side;
 import dev.cairn.proto.Handshake;
 import dev.cairn.proto.LinkHello;
 import io.netty.buffer.Unpooled;
+import io.netty.channel.AdaptiveRecvByteBufAllocator;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFutureListener;
 import io.netty.channel.ChannelHandlerContext;
@@ -44,6 +45,9 @@ final class Wire {
     static final List<String> CIPHERS = List.of("TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384");
     /// More than this is sent to nobody who does not take it.
     static final WriteBufferWaterMark UNSENT_MAX = new WriteBufferWaterMark(32 << 20, 64 << 20);
+    /// TLS takes a stream in pieces of this size. With Netty's 16 and 64 KiB, a MiB needs 64 buffers to leave and 16 reads to arrive.
+    private static final int PIECE_BYTES = 256 << 10;
+    private static final int RECEIVE_BYTES_MIN = 64, RECEIVE_BYTES_FIRST = 2048;
     private static final int GREETING_MAX = 4096;
     private static final int GREETING_SILENCES = 6;
     private static final String GONE = "it closed the connection before the greeting was over";
@@ -57,6 +61,10 @@ final class Wire {
     /// @param met completed with the link, or with the reason why there is none
     static void prepare(Channel channel, SslHandler tls, Side side, LinkSettings settings, Certificate own, CompletableFuture<Link> met) {
         channel.config().setOption(ChannelOption.TCP_NODELAY, true);
+        tls.setWrapDataSize(PIECE_BYTES);
+        // The other links of this thread get their turn after each MiB.
+        channel.config().setRecvByteBufAllocator(new AdaptiveRecvByteBufAllocator(RECEIVE_BYTES_MIN, RECEIVE_BYTES_FIRST, PIECE_BYTES)
+                .maxMessagesPerRead(Frame.BULK_MAX / PIECE_BYTES));
         long silence = settings.silence().toMillis();
         var frames = new FrameReader(GREETING_MAX);
         channel.pipeline().addLast(tls, new IdleStateHandler(silence, silence / 4, 0, TimeUnit.MILLISECONDS), frames,
