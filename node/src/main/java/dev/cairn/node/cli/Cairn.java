@@ -254,6 +254,11 @@ public final class Cairn implements Callable<Integer> {
             print("%s", advice().complete(String.format(java.util.Locale.ROOT, format, args)));
         }
 
+        /// Explains a table to a person. A script that reads the table's lines does not get this one.
+        public void legend(String text) {
+            if (environment().out() instanceof Terminal) print("%s", text);
+        }
+
         /// The first column is text, the others are numbers.
         public void table(List<String[]> rows) {
             var widths = new int[rows.getFirst().length];

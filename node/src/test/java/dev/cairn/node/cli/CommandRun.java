@@ -17,6 +17,14 @@ public record CommandRun(int code, String out, String err) {
         return new CommandRun(code, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
     }
 
+    /// What a person sees of the command's output.
+    static String onTerminal(Path cwd, AdminChannel port, String... args) {
+        var out = new ByteArrayOutputStream();
+        var terminal = new Terminal(new PrintStream(out, true, StandardCharsets.UTF_8));
+        Commands.run(new Environment(terminal, terminal, Map.of("CAIRN_MOUNT_PATH", cwd.toString()), cwd, port), args);
+        return out.toString(StandardCharsets.UTF_8);
+    }
+
     public static CommandRun of(Path cwd, String... args) {
         return of(cwd, Map.of("HOME", cwd.toString()), (_, _) -> { throw new java.io.IOException("no volume here"); }, args);
     }

@@ -300,6 +300,19 @@ class VolumeCommandsTest {
                 """);
         assertThat(run((_, _) -> reply, "df", "--json").out()).contains("\"metadata\": {").contains("\"reserved\": 96");
         assertThat(run((_, _) -> reply, "df", "-p", "/a", "/b").err()).contains("given twice");
+        assertThat(CommandRun.onTerminal(dir, (_, _) -> reply, "df"))
+                .endsWith("Size is the size of one block, and the other columns count blocks. Use% includes Reserved and Held.\n");
+    }
+
+    @Test
+    void only_a_person_is_told_the_units_of_the_list_of_snapshots() {
+        var reply = AdminReply.newBuilder();
+        reply.getSnapshotsBuilder().addSnapshotsBuilder().setNr(1).setName("monday").setUniqueDataBlocks(3);
+        AdminChannel volume = (_, request) -> request.hasGetSnapshots() && request.getGetSnapshots().getAfterNr() == 0 ? reply.build()
+                : AdminReply.newBuilder().setStatVolume(StatVolumeReply.newBuilder().setFormat(4)).build();
+        assertThat(run(volume, "snapshot", "list").out()).hasLineCount(2);
+        assertThat(CommandRun.onTerminal(dir, volume, "snapshot", "list")).contains("monday", "in blocks of 4K and of 64K");
+        assertThat(CommandRun.onTerminal(dir, volume, "snapshot", "list", "-h")).contains("12K").doesNotContain("blocks");
     }
 
     @Test

@@ -11,6 +11,7 @@ import picocli.CommandLine.Option;
 
 @Command(name = "df",
         description = {"Prints the space of a mounted volume, metadata and data separately.", "",
+            "Size is the size of one block. Without -h, the other columns count such blocks.",
             "Free is the space that files can still use. It excludes the reserve for deleting, so that 0 free and",
             "'no space left' come together. Held is allotted to other mounts and to merges. Total is the sum of",
             "used, free, reserved and held; Use%% is the share that is not free."})
@@ -40,6 +41,7 @@ final class DfCommand extends VolumeCommand.AtDir {
                 row("MetaData", metadata),
                 row("Data", data));
         table(rows);
+        legend("Size is the size of one block" + (human ? "" : ", and the other columns count blocks") + ". Use% includes Reserved and Held.");
         if (volume.getSpace().getSnapshotCount() > 0) print("%s", SnapshotCommand.held(volume.getSpace()));
     }
 

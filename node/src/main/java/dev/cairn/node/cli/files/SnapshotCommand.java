@@ -116,7 +116,8 @@ final class SnapshotCommand extends Cairn.Subcommand {
     }
 
     @Command(name = "list", description = {"Lists the snapshots, oldest first.", "",
-        "Data and Metadata count the blocks that deleting the snapshot would free. Seq is for 'cairn changes --since'."})
+        "Data and Metadata count the blocks, of 4K and of 64K, that deleting the snapshot would free.",
+        "Seq is for 'cairn changes --since'."})
     static final class Listing extends VolumeCommand.AtDir {
         @Option(names = {"-h", "--human"}, description = "Print sizes with a unit instead of blocks.")
         boolean human;
@@ -136,6 +137,10 @@ final class SnapshotCommand extends Cairn.Subcommand {
                     amount(one.getUniqueMetadataBlocks(), SpacePools.METADATA_BLOCK_BYTES),
                     Long.toString(one.getSeq()), RetainCommand.date(one.getRetainedUntil())});
             table(rows);
+            if (rows.size() > 1) {
+                legend("Data and Metadata are what deleting the snapshot would free"
+                        + (human ? "." : ", in blocks of 4K and of 64K; -h prints sizes."));
+            }
             all.getSnapshotsList().forEach(one -> printCaveat(this, one));
             if (!all.getSchedule().equals(SnapshotSchedule.getDefaultInstance())) print("%s", describe(all.getSchedule()));
         }

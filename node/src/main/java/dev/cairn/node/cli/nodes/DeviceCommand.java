@@ -15,6 +15,7 @@ import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.net.URLEncoder;
@@ -174,6 +175,9 @@ final class DeviceCommand extends Cairn.Group {
                     dashFor(disk.getSerial()), dashFor(disk.getModel())});
             }
             table(rows);
+            if (copies.getDevicesList().stream().noneMatch(device -> device.getNr() == ChunkMap.DATA_DEVICE)) {
+                legend("Gaps in nr are normal: no number is used twice, and 1 is only for the data device of mkfs or plain 'up'.");
+            }
             copies.getDevicesList().stream().filter(device -> !device.getWhyOut().isEmpty())
                     .forEach(device -> print("device %d is out, because %s", device.getNr(), device.getWhyOut()));
             copies.getUncheckedList().forEach(what -> print("%s", what));
