@@ -121,6 +121,10 @@ class ChangesAndFindTest extends OnTwoMounts {
         assertThat(says(b, "find", "--json", "-name", "new")).contains("\"path\":\"./docs/new\"").contains("\"size\":1");
         for (var wrong : List.of("-name", "(", "-type x", "-size 1x", "-mmin x", "-newer missing", ")", "-exec rm"))
             assertThat(cairn(b, ("find . " + wrong).split(" ")).code()).as(wrong).isEqualTo(2);
+        assertThat(cairn(b, "find", "-name", "keep", "-o", "-delete").err()).contains("not a supported test").doesNotContain("-print0");
+        var advised = cairn(b, "find", "docs", "-name", "new", "-printf", "%s bytes in %p\\n").err().replaceFirst("(?s).* write (.*\\\\n).*", "$1");
+        assertThat(TestVolume.shell("cd '" + b + "'; '" + TestVolume.launcher() + "' find docs -name new " + advised).orFail().out())
+                .isEqualTo("1 bytes in docs/new\n");
     }
 
     private static void same(Path cwd, String start, String expression) {

@@ -24,6 +24,7 @@ import java.util.function.Function;
 /// An expression of find(1).
 final class FindWords {
     private static final Duration MINUTE = Duration.ofMinutes(1), DAY = Duration.ofDays(1);
+    private static final List<String> ACTIONS = List.of("-print", "-printf", "-ls", "-exec", "-execdir", "-delete");
 
     private final List<String> words;
     private final Function<String, Path> paths;
@@ -103,9 +104,16 @@ final class FindWords {
             case "-changed-since" -> found.setChangedSince(number(word, argument(word)));
             case "-maxdepth" -> depthMax = Math.toIntExact(Math.min(Integer.MAX_VALUE, number(word, argument(word))));
             case "-print0" -> endsWithZero = true;
-            default -> throw new IllegalArgumentException("'" + word + "' is not a supported test");
+            default -> throw new IllegalArgumentException("'" + word + "' is not a supported test" + wayOut(word));
         }
         return found.build();
+    }
+
+    /// After -o, find(1) would apply the action to fewer files than -print0 prints here, and the advice could delete the others.
+    private String wayOut(String word) {
+        if (!ACTIONS.contains(word) || words.contains("-o")) return "; 'cairn find --help' lists them";
+        var rest = words.subList(at - 1, words.size()).stream().map(FileNames::shellWord).toList();
+        return "; to let find(1) do it, from there on write -print0 | find -files0-from - -maxdepth 0 " + String.join(" ", rest);
     }
 
     private String argument(String word) {
