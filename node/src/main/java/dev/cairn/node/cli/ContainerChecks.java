@@ -11,9 +11,6 @@ import org.jspecify.annotations.NullMarked;
 /// Catches the mistakes of a `docker run` line. Outside a [Container] every check passes.
 @NullMarked
 public final class ContainerChecks {
-    /// For a command on the host that finds a mount, but no node.
-    public static final String ASK_INSIDE = "if a container serves the mount, put \"docker exec NAME\" before the command";
-
     private ContainerChecks() {}
 
     /// @param paths state directories, image files and block devices

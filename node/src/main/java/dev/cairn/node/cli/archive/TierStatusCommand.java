@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.ListWaits;
 import dev.cairn.proto.TierReport;
@@ -69,8 +68,7 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         print("history    %s", history(tier));
         if (tier.hasStanding()) print("point      %s%s", point(tier), tier.getStanding().getPointUnderWay() ? "; a new one has been begun" : "");
         if (tier.hasPointProgress()) print("progress   %s, as of %s", PointFile.describe(tier.getPointProgress()), Instant.ofEpochSecond(tier.getPointProgress().getUpdatedSec()));
-        for (var file : tier.getUnreadableList())
-            print("%-10s %s", file.getWhy(), file.hasPathBase64() ? FileNames.text(file.getPathBase64().toByteArray()) : file.getPath());
+        for (var file : tier.getUnreadableList()) print("%-10s %s", file.getWhy(), file.getPath());
         if (tier.getUnreadableFiles() > tier.getUnreadableCount())
             print("           and %d more: --all names them", tier.getUnreadableFiles() - tier.getUnreadableCount());
         tier.getProblemsList().forEach(problem -> advise("problem    %s", problem));

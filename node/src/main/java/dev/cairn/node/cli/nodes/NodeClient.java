@@ -3,12 +3,12 @@ package dev.cairn.node.cli.nodes;
 import com.google.protobuf.Message;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.ThisUser;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.NodeReport;
@@ -105,10 +105,20 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
     }
 
     private static CommandFailure noNode(Path dir) {
-        return new CommandFailure(MountTable.read().cairnAt(dir)
-                ? "no node of this user answers for " + dir + ": if 'cairn status' shows one that is starting or busy, try again; otherwise run the "
-                        + "command as the mount's owner; " + ContainerChecks.ASK_INSIDE
-                : dir + " is not the mount point of a Cairn volume");
+        return new CommandFailure(MountTable.read().at(dir).filter(MountTable.Entry::isCairn)
+                .map(mount -> howToReach(mount, ThisUser.uid())).orElse(dir + " is not the mount point of a Cairn volume"));
+    }
+
+    /// For a user who finds a mount, but not its node.
+    static String howToReach(MountTable.Entry mount, int uid) {
+        var owner = mount.options().stream().filter(option -> option.startsWith("user_id=")).map(option -> option.substring("user_id=".length()))
+                .findFirst().filter(other -> !other.equals(Integer.toUnsignedString(uid)));
+        if (owner.isPresent()) {
+            return "%s is mounted by %s, and only that user can ask its node: run the command with %s".formatted(mount.dir(),
+                    owner.get().equals("0") ? "root" : "user " + owner.get(), owner.get().equals("0") ? "sudo" : "sudo -i -u \\#" + owner.get());
+        }
+        return "no node of this user answers for " + mount.dir() + ": if one is starting or busy, try again; if a container serves the mount, "
+                + "put \"docker exec NAME\" before the command";
     }
 
     private static Optional<StateDirectory> serving(Environment environment, Predicate<Path> mount) throws IOException {

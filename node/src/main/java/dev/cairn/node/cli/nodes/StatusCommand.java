@@ -2,10 +2,10 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
-import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.ThisUser;
 import dev.cairn.node.crash.Crash;
 import dev.cairn.node.member.HistoryFile;
 import dev.cairn.node.status.Condition;
@@ -91,10 +91,11 @@ final class StatusCommand extends StateCommand.Printing {
     }
 
     private String howToStart(StateDirectory state) {
-        var foreign = MountTable.read().entries().stream().filter(MountTable.Entry::isCairn).map(MountTable.Entry::dir).findFirst();
+        var foreign = MountTable.read().entries().stream().filter(MountTable.Entry::isCairn).findFirst();
         if (!state.exists() && stateOption == null && foreign.isPresent())
-            return StaleMounts.dead(foreign.get()) ? "the node of %s has died: start its container or its service again".formatted(foreign.get())
-                    : "%s belongs to no node of this user: ask as its owner, or, %s".formatted(foreign.get(), ContainerChecks.ASK_INSIDE);
+            return StaleMounts.dead(foreign.get().dir())
+                    ? "the node of %s has died: start its container or its service again".formatted(foreign.get().dir())
+                    : NodeClient.howToReach(foreign.get(), ThisUser.uid());
         if (!state.exists()) return "check the path, or make a volume with 'cairn up --state STATE DIR', where DIR is its mount point";
         if (state.isRestarting()) return NodeProcess.DURING_RESTART;
         return state.nodeAlive() ? Condition.Name.STARTING.action : state.howToStartService().orElse(Condition.Name.NOT_RUNNING.action);
