@@ -62,10 +62,11 @@ class OrdinaryUserTest {
     }
 
     @Test
-    void without_the_device_it_says_what_is_missing() throws Exception {
+    void without_the_device_it_says_what_is_missing_and_makes_nothing() throws Exception {
         try (var scratch = new Scratch()) {
             assumeUsers(scratch);
-            Scratch.refused(asUser(scratch, "600", "mkdir mnt; \"$0\" up --meta-size 256M --data-size 256M mnt 2> >(grep -v \"made a volume\" >&2)"), "/dev/fuse");
+            Scratch.refused(asUser(scratch, "600", "\"$0\" up --meta-size 256M --data-size 256M mnt"), "chmod 666 /dev/fuse");
+            assertThat(scratch.dir.resolve("home")).isEmptyDirectory();
         }
     }
 }

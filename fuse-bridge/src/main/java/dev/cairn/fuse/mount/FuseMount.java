@@ -7,6 +7,7 @@ import dev.cairn.linux.MountNamespaces;
 import dev.cairn.linux.MountTable;
 import dev.cairn.linux.ProcessCalls;
 import dev.cairn.proto.SavedMount;
+import dev.cairn.transaction.Errno;
 import dev.cairn.util.Threads;
 import java.io.File;
 import java.io.IOException;
@@ -83,10 +84,17 @@ final class FuseMount {
 
     // ---- mounting
 
-    static FuseMount asRoot(Path point, MountOptions options) throws IOException {
+    /// fusermount3 opens the device with its caller's rights, so this holds for every user.
+    static int openDevice() throws IOException {
         int fd = Libc.open("/dev/fuse", Libc.O_RDWR | Libc.O_CLOEXEC);
-        if (fd < 0) throw new IOException("cannot open /dev/fuse: " + Libc.reason(-fd)
-                + ". Is the fuse module loaded (modprobe fuse)?");
+        if (fd >= 0) return fd;
+        throw new IOException("cannot open /dev/fuse: " + Libc.reason(-fd) + (fd == -Errno.EACCES.number() && Libc.effectiveUid() != 0
+                ? "; run as root, or have root give it the usual mode (chmod 666 /dev/fuse)"
+                : "; load the kernel's module (modprobe fuse), or give a container the device (--device /dev/fuse)"));
+    }
+
+    static FuseMount asRoot(Path point, MountOptions options) throws IOException {
+        int fd = openDevice();
         int r = MountCalls.mount(options.source(), point.toString(), TYPE, options.bits(),
                 options.data(fd, Libc.effectiveUid(), Libc.effectiveGid()));
         if (r < 0) {

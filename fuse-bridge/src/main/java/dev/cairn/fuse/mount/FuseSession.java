@@ -103,6 +103,12 @@ public final class FuseSession {
     private final CompletableFuture<Void> disconnected = new CompletableFuture<>();
     private final CompletableFuture<End> ended = new CompletableFuture<>();
 
+    /// @throws IOException with a message for the user, when this user could mount nothing on this machine
+    public static void requireMountable() throws IOException {
+        Libc.close(FuseMount.openDevice());
+        if (Libc.effectiveUid() != 0) FuseMount.findFusermount(System.getenv("PATH"));
+    }
+
     /// Mounts and serves. When it returns the mount is usable.
     ///
     /// @param onEnd told once, on a thread of the session's own, when it has ended for whatever reason

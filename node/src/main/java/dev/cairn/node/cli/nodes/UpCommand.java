@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DiskIdentity;
 import dev.cairn.block.DiskSearch;
+import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
@@ -159,6 +160,7 @@ final class UpCommand extends StateCommand {
         // A disk with a label is refused later, with advice that fits it better.
         if (!state.exists()) former.checkNewVolume(dir, state,
                 isNew || token != null || cluster.disks().stream().anyMatch(disk -> DiskSearch.read(disk).isPresent()));
+        if (!state.nodeAlive()) FuseSession.requireMountable();
         boolean resizes = !witness && (token != null || (state.exists() && !devices.isEmpty()));
         if (dryRun.wanted) print("would %s, and mount it at %s", cluster.rehearse(), dir);
         if (dryRun.wanted && resizes)
