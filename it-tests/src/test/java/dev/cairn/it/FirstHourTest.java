@@ -37,6 +37,8 @@ class FirstHourTest {
                 printed.append(output);
                 if (block.contains("cairn status")) {
                     showsReserve(output);
+                } else if (block.contains("tier add")) {
+                    assertThat(TestVolume.cairn("status", "--state", scratch.dir + "/state").out()).containsPattern("(?m)^tier +cold");
                 } else if (block.contains("/filler")) {
                     Scratch.await(LIMIT, "free space", () -> Files.getFileStore(scratch.dir.resolve("mount")).getUsableSpace() > 200 << 20);
                 }

@@ -76,6 +76,11 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
         return query(mount, AdminClient::statVolume);
     }
 
+    /// Makes what this command has changed durable, and visible to `status`, which reads only what is committed.
+    public final void commit(Path mount) {
+        statVolume(mount);    // its seq needs a commit of every mount
+    }
+
     /// Asks for all pages of a list.
     public final void eachPage(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page) {
         pages(path, first, page, () -> false);

@@ -90,6 +90,7 @@ final class TierAddCommand extends VolumeCommand.Mounted {
         if (wasHere) {
             resume(tier, bucket);
         }
+        commit(mount(dir));
         if (!bucket.key().isEmpty()) {
             TierKeyCommand.explain(this, KeyFile.read(Path.of(bucket.key())));
         }

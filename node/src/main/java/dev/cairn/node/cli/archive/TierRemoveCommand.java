@@ -30,6 +30,7 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
                 own.getCopiedFiles(), name, tier.requireRemovable());
         if (dryRun.stops(this)) return;
         tier.remove();
+        commit(mount(dir));
         print("removed    tier %s; what is in %s stays there until you delete it", name, own.getUrl());
     }
 }
