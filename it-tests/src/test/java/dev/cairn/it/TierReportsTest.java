@@ -9,8 +9,11 @@ import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Base64;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -128,6 +131,30 @@ class TierReportsTest extends OnTwoMounts {
         shell("! cat /dev/zero >> disk/other");
         agentRuns();
         assertThat(shell("find disk/store -size 2M")).isEmpty();
+    }
+
+    @Test
+    void reports_keep_a_name_that_is_not_utf_8() throws IOException {
+        add("cold", "store");
+        var exact = Base64.getEncoder().encodeToString((a + "/caf\u00e9").getBytes(StandardCharsets.ISO_8859_1));
+        shell("head -c 8M /dev/urandom > a/$'caf\\xe9'");
+        var writer = new ProcessBuilder("bash", "-c", "exec 3<>$'caf\\xe9'; while printf x >&3; do :; done").directory(a.toFile()).start();
+        try {
+            await().atMost(Duration.ofMinutes(1)).pollInSameThread().untilAsserted(() -> {
+                run("tier run --once cold a");
+                assertThat(run("tier status --json a").out()).contains("unprotected_base64", exact);
+            });
+        } finally {
+            writer.destroy();
+            writer.onExit().join();
+        }
+        shell("rm a/caf*; head -c 2M /dev/urandom > a/$'caf\\xe9'");
+        policy("cold", "release.after = 0");
+        await().atMost(Duration.ofMinutes(1)).pollInSameThread()
+                .until(() -> run("tier run --once cold a").code() == 0 && offlineFiles() == 1);
+        shell("rm store/files/*/*");
+        fails("tier verify cold a");
+        assertThat(fails("tier status --json a")).contains("path_base64", exact);
     }
 
     @Test

@@ -1,6 +1,7 @@
 package dev.cairn.tier;
 
 import dev.cairn.filesystem.feed.Changes;
+import dev.cairn.linux.FileNames;
 import dev.cairn.proto.BatchLine;
 import dev.cairn.proto.HeldRows;
 import dev.cairn.proto.ListChangesReply.Row;
@@ -186,7 +187,8 @@ public final class Batches {
         /// @throws IOException when the mount is gone, and nothing works
         public void putOff(long ino, IOException why) throws IOException {
             volume.file(Volume.ROOT);
-            var failure = "inode %d (%s) is copied later: %s".formatted(ino, changes.get(ino).getPath().toStringUtf8(), Reason.of(why));
+            var failure = "inode %d (%s) is copied later: %s".formatted(ino, FileNames.text(changes.get(ino).getPath().toByteArray()),
+                    Reason.of(why));
             lastFailure = failure;
             filesLater.add(ino);
             if (failed.add(ino)) LOG.warn("{}", failure);
@@ -349,7 +351,7 @@ public final class Batches {
 
     /// The name that a change has told, or the present one: a batch leaves out very long paths.
     public static Volume.Name name(Volume volume, Row change) throws IOException {
-        return change.getDir() == 0 ? volume.name(change.getIno(), true) : new Volume.Name(change.getDir(), change.getPath().toStringUtf8());
+        return change.getDir() == 0 ? volume.name(change.getIno(), true) : new Volume.Name(change.getDir(), change.getPath());
     }
 
     private static String name(long nr) {

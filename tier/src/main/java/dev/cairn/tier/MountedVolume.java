@@ -237,7 +237,7 @@ public final class MountedVolume implements Volume {
     public Name name(long ino, boolean wholePath) throws IOException {
         var reply = ask(0, AdminRequest.newBuilder().setInoPath(InoPath.newBuilder().setIno(ino).setOnlyName(!wholePath)));
         var name = reply.getInoPath();
-        return succeeded(reply, "cannot find the name of", ino) && name.getFound() ? new Name(name.getDir(), name.getPath().toStringUtf8()) : null;
+        return succeeded(reply, "cannot find the name of", ino) && name.getFound() ? new Name(name.getDir(), name.getPath()) : null;
     }
 
     @Override

@@ -7,10 +7,12 @@ import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
 import com.typesafe.config.ConfigParseOptions;
 import com.typesafe.config.ConfigRenderOptions;
+import dev.cairn.linux.FileNames;
 import dev.cairn.proto.VerifyPass;
 import dev.cairn.text.ConfigText;
 import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.HistoryPolicy;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.FileSystems;
 import java.nio.file.Path;
 import java.nio.file.PathMatcher;
@@ -86,7 +88,9 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             return only.isEmpty() && except.isEmpty() && projects.isEmpty() && sizeMin <= 1 && sizeMax == Long.MAX_VALUE;
         }
 
-        public boolean coversPath(String path) {
+        /// A pattern sees U+FFFD for bytes that are not UTF-8, whether or not the caller has kept them.
+        public boolean coversPath(String given) {
+            var path = FileNames.hasEscapes(given) ? new String(FileNames.bytes(given), StandardCharsets.UTF_8) : given;
             return (only.isEmpty() || only.stream().anyMatch(pattern -> pattern.matches(path))) && except.stream().noneMatch(pattern -> pattern.matches(path));
         }
     }

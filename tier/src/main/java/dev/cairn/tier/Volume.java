@@ -2,6 +2,7 @@ package dev.cairn.tier;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.linux.FileNames;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.FailWaits;
 import dev.cairn.proto.ListChanges;
@@ -32,8 +33,17 @@ public interface Volume extends AutoCloseable {
     /// @param inSnapshot false unless it was asked for
     record Extent(long from, long to, boolean offline, long version, boolean inSnapshot) {}
 
-    /// @param path from the volume's root
-    record Name(long dir, String path) {}
+    /// @param bytes of the path from the volume's root
+    record Name(long dir, ByteString bytes) {
+        public Name(long dir, String path) {
+            this(dir, ByteString.copyFromUtf8(path));
+        }
+
+        /// As a policy's patterns see it: with U+FFFD for bytes that are not UTF-8.
+        public String path() {
+            return bytes.toStringUtf8();
+        }
+    }
 
     /// Of the data device. While metadata is full no bytes are usable, however many are free.
     ///
@@ -127,9 +137,10 @@ public interface Volume extends AutoCloseable {
     /// The inode that has this name in a directory; 0 if there is none.
     long lookUp(long dir, ByteString name) throws IOException;
 
+    /// As [FileNames#text], so that a report keeps every byte.
     default String path(long ino) throws IOException {
         var name = name(ino, true);
-        return name == null ? null : name.path;
+        return name == null ? null : FileNames.text(name.bytes.toByteArray());
     }
 
     /// What a tier's catalogue keeps of an inode. The line has no mode if the inode is gone.

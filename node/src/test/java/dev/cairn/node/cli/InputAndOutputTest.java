@@ -13,6 +13,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.Map;
@@ -83,6 +84,28 @@ class InputAndOutputTest {
                 }
             }
         }
+    }
+
+    /// The test above gives [Json] an exact name, so it cannot see code that has lost the bytes on the way there.
+    @Test
+    void no_code_decodes_a_path_for_a_report_as_utf_8() throws IOException {
+        var decodes = Pattern.compile("[pP]ath(\\(\\))?\\)?\\.toStringUtf8\\(\\)");
+        var onlyCompares = Pattern.compile("(wants|coversPath|startsWith)\\(");
+        var files = new ArrayList<String>();
+        try (var modules = Files.list(Path.of(".."))) {
+            for (var main : modules.map(module -> module.resolve("src/main/java")).filter(Files::isDirectory).toList()) {
+                try (var sources = Files.walk(main)) {
+                    for (var source : sources.filter(Files::isRegularFile).toList()) {
+                        if (Files.readString(source).lines().anyMatch(decodes.asPredicate().and(onlyCompares.asPredicate().negate()))) {
+                            files.add(source.getFileName().toString());
+                        }
+                    }
+                }
+            }
+        }
+        // These two set path_base64 themselves.
+        assertThat(files).as("files that should use FileNames.text").contains("ScrubView.java")
+                .isSubsetOf("ScrubView.java", "Comparison.java");
     }
 
     @Test

@@ -59,7 +59,7 @@ final class SingleRun {
             var name = file == null ? null : Batches.name(volume, change);
             if (name != null && tier.lacksCopy(file) && wanted.wants(name.path(), file.size(), file.project())
                     && file.changedSeconds() <= beganSeconds - wanted.after().toSeconds()) {
-                throw notCopied("another agent has put " + name.path() + " off");
+                throw notCopied("another agent has put " + volume.path(file.ino()) + " off");
             }
         });
         volume.having(tier.damaged(), ino -> {

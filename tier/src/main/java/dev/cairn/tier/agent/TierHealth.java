@@ -1,8 +1,7 @@
 package dev.cairn.tier.agent;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.proto.AdminRequest;
-import dev.cairn.proto.InoPath;
+import dev.cairn.linux.FileNames;
 import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.TierReport;
 import dev.cairn.text.Ages;
@@ -30,6 +29,7 @@ import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Objects;
 import java.util.TreeMap;
 import org.agrona.collections.LongHashSet;
 
@@ -136,7 +136,7 @@ public final class TierHealth {
         for (var row : backlog.busyFiles()) {
             var path = volume.path(row.getIno());
             if (path != null || DirectoryEntry.of(row.getDir(), row.getPath()).holder(volume) != 0) {
-                var whole = volume.root + "/" + (path != null ? path : row.getPath().toStringUtf8());
+                var whole = whole(path != null ? path : text(row.getPath()));
                 if (backlog.isInRecentPoint(row)) {
                     report.addBusyInPoint(whole);
                 } else {
@@ -180,6 +180,14 @@ public final class TierHealth {
         }
     }
 
+    private String whole(String belowRoot) {
+        return FileNames.text(volume.root) + "/" + belowRoot;
+    }
+
+    private static String text(ByteString path) {
+        return FileNames.text(path.toByteArray());
+    }
+
     private static String sharedWith(String tier, String fsid) {
         return "volume " + fsid + " uses this prefix, too, so old copies are not deleted. When that volume is gone for good: "
                 + "'cairn tier forget " + tier + " DIR --volume " + fsid + "'. Its history then stays only for history.keep";
@@ -189,7 +197,7 @@ public final class TierHealth {
         if (!all && ++changes > CHANGES_MAX) throw new EnoughSeen();
         var file = uncopied.contains(change.getIno()) ? null : volume.file(change.getIno());
         if (file == null || !tier.lacksCopy(file)) return;
-        var path = change.getPath().isEmpty() ? volume.path(file.ino()) : change.getPath().toStringUtf8();
+        var path = change.getPath().isEmpty() ? volume.path(file.ino()) : text(change.getPath());
         if (path == null || !wanted.wants(path, file.size(), file.project())) return;
         countUncopied(file);
     }
@@ -228,7 +236,7 @@ public final class TierHealth {
                 .setVerifiedReadBytes(verified.getReadBytes()).setUnreadableFiles(report.getUnreadableFiles() + verified.getUnnotedFiles());
         for (var damaged : verified.getUnnotedList()) {
             report.addUnreadableBuilder().setIno(damaged.getIno()).setWhy(damaged.getDeleted() ? "deleted" : "snapshot")
-                    .setPath(volume.root + "/" + damaged.getPath().toStringUtf8());
+                    .setPath(whole(text(damaged.getPath())));
         }
         if (verified.getUnnotedFiles() > 0) {
             report.addProblems("deleted files or files of snapshots need copies that are missing or changed: put their objects back, "
@@ -246,10 +254,7 @@ public final class TierHealth {
             if (file == null || file.links() == 0 || !file.hasOffline()) return true;
             report.setUnreadableFiles(report.getUnreadableFiles() + 1);
             if (!all && report.getUnreadableCount() >= PATHS_MAX) return true;
-            var below = volume.get(AdminRequest.newBuilder().setInoPath(InoPath.newBuilder().setIno(ino))).getInoPath().getPath();
-            var path = ByteString.copyFromUtf8(volume.root + "/").concat(below);
-            var named = report.addUnreadableBuilder().setIno(ino).setWhy(why).setPath(path.toStringUtf8());
-            if (!path.isValidUtf8()) named.setPathBase64(path);
+            report.addUnreadableBuilder().setIno(ino).setWhy(why).setPath(whole(Objects.toString(volume.path(ino), "")));
             return true;
         });
         if (report.getUnreadableFiles() > before) report.addProblems(advice);

@@ -1,5 +1,6 @@
 package dev.cairn.tier.verify;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.VerifyPass.Phase;
 import dev.cairn.proto.VerifyPass.Place;
@@ -80,7 +81,8 @@ record NeededCopies(Volume volume, Tier tier) {
         var path = new StringBuilder();
         if (place.getPhase() == Phase.DELETED) {
             volume.deleted(place.getSeq(), place.getIno() - 1, row -> {
-                path.append(row.getIno() == place.getIno() ? (row.hasPath() ? row.getPath() : row.getName()).toStringUtf8() : "");
+                var name = row.hasPath() ? row.getPath() : row.getName();
+                path.append(row.getIno() == place.getIno() ? FileNames.text(name.toByteArray()) : "");
                 return false;
             });
         }

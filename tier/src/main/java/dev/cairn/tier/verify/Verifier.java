@@ -2,6 +2,7 @@ package dev.cairn.tier.verify;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.block.Formats;
+import dev.cairn.linux.FileNames;
 import dev.cairn.proto.VerifyPass;
 import dev.cairn.proto.WriteNotes;
 import dev.cairn.text.Json;
@@ -344,7 +345,7 @@ public final class Verifier {
                 pass.setUnnotedFiles(pass.getUnnotedFiles() + 1);
                 if (pass.getUnnotedCount() < NAMED_MAX) {
                     pass.addUnnotedBuilder().setIno(ino).setObject(item.copy().object()).setDeleted(deleted)
-                            .setPath(ByteString.copyFromUtf8(path.substring(0, Math.min(path.length(), 500))));
+                            .setPath(ByteString.copyFrom(FileNames.bytes(path.substring(0, Math.min(path.length(), 500)))));
                 }
             }
         }

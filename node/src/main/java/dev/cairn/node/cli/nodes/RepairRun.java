@@ -1,10 +1,10 @@
 package dev.cairn.node.cli.nodes;
 
-import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.linux.FileNames;
 import dev.cairn.maintenance.repair.VolumeRepair;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.cli.CommandFailure;
@@ -123,11 +123,7 @@ final class RepairRun {
             repair.forEachAffected(file -> {
                 var line = report.getRepairBuilder().addFilesBuilder().setIno(file.ino()).setVerdict(RepairText.word(file.verdict()))
                         .addAllDetails(file.details());
-                ByteString path = file.path() == null ? ByteString.EMPTY : ByteString.copyFrom(file.path());
-                line.setPath(path.toStringUtf8());
-                if (!path.isValidUtf8()) {
-                    line.setPathBase64(path);
-                }
+                line.setPath(file.path() == null ? "" : FileNames.text(file.path()));
             });
         }
         return report;
