@@ -11,6 +11,7 @@ import dev.cairn.link.LinkService;
 import dev.cairn.link.ReaderFilter;
 import dev.cairn.node.config.Advice;
 import dev.cairn.proto.ChangeSecret;
+import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NextSecret;
 import dev.cairn.proto.NextSecretStored;
 import dev.cairn.proto.SecretChanged;
@@ -84,10 +85,12 @@ public record SecretChange(SecretKeeper keeper, VolumeLabels devices, QuorumNode
         var without = asked.getWithoutList().stream().distinct().toList();
         long deadline = System.nanoTime() + ANSWER_WITHIN.toNanos();
         List<Neighbour> linked;
+        MountsSeen seen;
         SecretPlan plan;
         while (true) {
             linked = neighbours.linked();
-            plan = plan(label, without, linked);
+            seen = mounts(label);
+            plan = plan(label, without, linked, seen);
             plan.check();
             if (plan.awaited().isEmpty()) {
                 break;
@@ -110,16 +113,21 @@ public record SecretChange(SecretKeeper keeper, VolumeLabels devices, QuorumNode
             LOG.info("the secret is changed; left out: {}", without);
         }
         var changed = SecretChanged.newBuilder().setChanged(!asked.getDryRun()).addAllLeftOut(without).addAllMissed(plan.missed());
+        seen.getClientsList().forEach(client -> changed.addEndedClients(client.getName()));
         changed.addRecipientsBuilder().setId(nodeId);
         recipients.forEach(one -> changed.addRecipientsBuilder().setId(one.who().getNodeId()).setAddress(addressOf(one)));
         return changed.build();
     }
 
-    private SecretPlan plan(DeviceLabel label, List<String> without, List<Neighbour> linked) throws IOException {
+    private MountsSeen mounts(DeviceLabel label) throws IOException {
         var seen = new ServerQuestion(node.system(), label.fsid()).mounts(ANSWER_WITHIN).toCompletableFuture();
         Deadline.await(seen, ANSWER_WITHIN, () -> "the server does not list its mounts, and the secret is unchanged");
+        return seen.join();
+    }
+
+    private SecretPlan plan(DeviceLabel label, List<String> without, List<Neighbour> linked, MountsSeen seen) {
         // A reader gets no secret, and its key ends with the change.
-        var mounts = seen.join().getMountsList().stream().filter(mount -> !ReaderFilter.isReader(mount.getNode())).toList();
+        var mounts = seen.getMountsList().stream().filter(mount -> !ReaderFilter.isReader(mount.getNode())).toList();
         var slots = new HashMap<String, Integer>();
         label.slots().all().forEach(other -> neighbours.ofSlot(other).ifPresent(who -> slots.put(who.getNodeId(), other.nr())));
         slots.put(nodeId, slot);

@@ -8,7 +8,6 @@ import dev.cairn.link.LinkRefusedException;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.link.Secret;
 import dev.cairn.proto.ChangeSecret;
-import dev.cairn.proto.ClientRow;
 import dev.cairn.proto.ConfirmSecret;
 import dev.cairn.proto.ManageClients;
 import dev.cairn.proto.MountsSeen;
@@ -41,10 +40,7 @@ public record SecretOrder(SecretKeeper keeper, List<QuorumSlot> slots, ServerQue
         }
         keeper.follow(false);
         var before = keeper.keyring.current();
-        var clients = server.mounts(ANSWER_WITHIN).thenApply(MountsSeen::getClientsList).exceptionally(_ -> List.of()).toCompletableFuture()
-                .join().stream().map(ClientRow::getName).toList();
         var changed = await("no slot that has the server can be reached, and the secret is unchanged", () -> change(asked)).toBuilder();
-        changed.addAllEndedClients(clients);
         if (changed.getChanged()) {
             var secret = await("the secret is changed, but this node has not got it", () -> {
                 keeper.follow(false);
