@@ -86,11 +86,11 @@ public final class Keyring {
     }
 
     /// Takes a new link, whose other side has proved this secret. The secret may have changed during the handshake.
-    void admit(Link link, Secret proved) {
+    void admit(Link link, Secret proved, int linksMax) {
         List<Link> outdated;
         String why;
         synchronized (this) {
-            why = clientKeyId != 0 && links.size() >= ReaderLimits.LINKS_MAX ? "its client key has too many links" : whyClosed;
+            why = links.size() >= linksMax ? "its client key has too many links" : whyClosed;
             outdated = proved.equals(next) ? replace(proved) : List.of();
             if (proved.equals(current) && why == null) {
                 links.add(link);

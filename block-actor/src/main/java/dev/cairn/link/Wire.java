@@ -176,7 +176,7 @@ final class Wire {
             frames.admit(settings.limits().isPresent() ? ReaderLimits.FRAME_BYTES_MAX : Frame.BODY_MAX);
             var link = new Link(context.channel(), settings, side, clientKeyId);
             context.pipeline().replace(this, "link", link.new Handler());
-            settings.keyring().admit(link, greeting.proved());
+            settings.keyring().admit(link, greeting.proved(), settings.limits().isPresent() ? ReaderLimits.LINKS_MAX : Integer.MAX_VALUE);
             met.complete(link);
         }
 
