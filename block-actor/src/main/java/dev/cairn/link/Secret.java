@@ -46,6 +46,11 @@ public final class Secret {
         return new Secret(hmac("cairn reader", ByteBuffer.allocate(8).putLong(0, id).array()));
     }
 
+    /// Shows those who have this secret that the author of a claim about a history has had it too.
+    public byte[] signHistory(byte[] claim) {
+        return hmac("cairn history", claim);
+    }
+
     /// Tells this secret from another one, and reveals nothing about it. It is never 0.
     public long id() {
         return ByteBuffer.wrap(hmac("cairn fingerprint")).getLong() | 1;

@@ -1,5 +1,6 @@
 package dev.cairn.node.config;
 
+import dev.cairn.link.Secret;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -7,6 +8,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /// The volume's secret in a node's state directory. Only the owner can read the files, and each line is a [VolumeSecret].
 ///
@@ -58,9 +60,20 @@ public record SecretFiles(Path dir) {
     }
 
     /// For a node with a client key. The secret of an earlier start in this directory must not stay behind.
-    public void forgetAll() throws IOException {
+    ///
+    /// @param keyFile stays, also if the operator has given it one of these names
+    public void forgetAll(Path keyFile) throws IOException {
         write(CLIENT_KEY, List.of());
-        for (var name : List.of(CURRENT, NEXT, FORMER)) Files.deleteIfExists(dir.resolve(name));
+        for (var name : List.of(CURRENT, NEXT, FORMER)) {
+            var file = dir.resolve(name);
+            if (Files.exists(file) && !Files.isSameFile(file, keyFile)) Files.delete(file);
+        }
+    }
+
+    /// The secrets that this node has had, the latest first.
+    public List<Secret> stored(long fsid, int most) throws IOException {
+        return Stream.concat(lines(CURRENT).stream(), lines(FORMER).reversed().stream()).flatMap(line -> VolumeSecret.parse(line).stream())
+                .filter(secret -> secret.fsid() == fsid).limit(most).map(VolumeSecret::key).toList();
     }
 
     /// For a machine that joins. It may return to a secret that a recovery here has replaced.

@@ -1,5 +1,6 @@
 package dev.cairn.node.member;
 
+import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkClient;
@@ -11,6 +12,7 @@ import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.PortsProbed;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
+import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -24,7 +26,7 @@ import org.slf4j.LoggerFactory;
 
 /// A link on which two nodes tell each other their histories, and can do nothing else.
 ///
-/// A recovery does not know the former secret. So the key comes from what every label of the volume has had since its creation, and
+/// A recovery may not know the former secret. So the key comes from what every label of the volume has had since its creation, and
 /// proves only that the other side has seen such a label.
 @NullMarked
 record HistoryLink(DeviceLabel label) {
@@ -44,6 +46,19 @@ record HistoryLink(DeviceLabel label) {
     private LinkSettings settings(Map<Integer, LinkService> services) {
         var key = label.metadata().uuid() + " " + label.created().toEpochMilli();
         return new LinkSettings(id(), new Keyring(new Secret(key.getBytes(StandardCharsets.US_ASCII))), services);
+    }
+
+    static HistoryClaim signed(HistoryClaim claim, List<Secret> secrets) {
+        return claim.toBuilder().addAllSignatures(secrets.stream().distinct().map(secret -> signature(claim, secret)).toList()).build();
+    }
+
+    static boolean isSigned(HistoryClaim claim, Secret secret) {
+        byte[] expected = signature(claim, secret).toByteArray();
+        return claim.getSignaturesList().stream().anyMatch(given -> MessageDigest.isEqual(expected, given.toByteArray()));
+    }
+
+    private static ByteString signature(HistoryClaim claim, Secret secret) {
+        return ByteString.copyFrom(secret.signHistory(claim.toBuilder().clearSignatures().build().toByteArray()));
     }
 
     /// Empty if no node of version 0.5 or later answers there.

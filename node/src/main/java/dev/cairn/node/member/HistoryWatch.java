@@ -3,14 +3,16 @@ package dev.cairn.node.member;
 import com.google.protobuf.ByteString;
 import dev.cairn.block.VolumeLabels;
 import dev.cairn.link.LinkSettings;
+import dev.cairn.link.Secret;
+import dev.cairn.node.config.SecretFiles;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.VolumeSecret;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.stopped.StoppedVolume;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.HistoryClaim;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.KnownHistory;
-import dev.cairn.proto.ManageClients;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.PortsProbed.Port;
 import dev.cairn.proto.VolumeDevice;
@@ -39,8 +41,10 @@ import org.slf4j.LoggerFactory;
 /// Looks for other histories of the volume where this node misses a machine, and ends the node when its own history is superseded.
 ///
 /// Three things prove that: a disk of this node, the answer at the address of a missing machine, and a caller that has a disk which the
-/// server misses. Any other caller may be a drill on clones of the disks, and only raises the condition. So does every caller once
-/// the volume has had a client key.
+/// server misses. Any other caller may be a drill on clones of the disks, and only raises the condition.
+///
+/// A reader may have learnt the key of the link. So once the volume has had a client key, a claim proves something only if it is signed
+/// with this node's secret. An unsigned answer only raises the condition, and an unsigned caller is ignored.
 @NullMarked
 public final class HistoryWatch implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(HistoryWatch.class);
@@ -48,9 +52,10 @@ public final class HistoryWatch implements AutoCloseable {
     /// A node has to restart to change its history, and then calls by itself.
     private static final Duration ASK_AGAIN = Duration.ofMinutes(1);
     private static final int RIVALS_MAX = 64;
+    private static final int FORMER_SECRETS_MAX = 16;
 
-    /// @param asked this node has made the link
-    private record Rival(HistoryClaim claim, boolean asked, long heardNanos) {}
+    /// @param asked this node has made the link, and trusts the answer
+    private record Rival(HistoryClaim claim, boolean asked, boolean trusted, long heardNanos) {}
 
     private final HistoryFile file;
     private final VolumeLabels labels;
@@ -64,7 +69,10 @@ public final class HistoryWatch implements AutoCloseable {
     private final Map<Port, Long> askedNanos = new HashMap<>();
     private final CompletableFuture<String> superseded = new CompletableFuture<>();
     private volatile Optional<HistoryRule> known;
-    private boolean stored;
+    /// As of the start, which is after any recovery.
+    private final List<Secret> formerSecrets;
+    /// What the file says about client keys; empty until this process has stored the history.
+    private Optional<Boolean> storedHadKeys = Optional.empty();
 
     /// Fails if the node must not start with the disks that it has opened.
     public HistoryWatch(StateDirectory state, VolumeLabels labels, OwnDisks disks, ServerQuestion server) throws IOException {
@@ -72,6 +80,7 @@ public final class HistoryWatch implements AutoCloseable {
         this.disks = disks;
         this.server = server;
         file = new HistoryFile(state);
+        formerSecrets = new SecretFiles(state.dir()).stored(labels.label().fsid(), FORMER_SECRETS_MAX);
         link = new HistoryLink(labels.label());
         var member = MemberFile.address(new MemberFile(state).read());
         self = PortProbe.port(member.address(), member.linkPort());
@@ -114,14 +123,22 @@ public final class HistoryWatch implements AutoCloseable {
         known.map(HistoryRule::journal).ifPresent(journal -> journal.getDevicesList().stream().filter(device -> !device.hasRecoveredAt())
                 .forEach(device -> claim.addDisks(
                         journal.getEnd().toBuilder().setDisk(device.getUuid()).setPath(device.getHost() + ":" + device.getPath()))));
-        return claim.build();
+        return HistoryLink.signed(claim.build(), Stream.concat(Stream.of(secret()), formerSecrets.stream()).toList());
+    }
+
+    private Secret secret() {
+        return VolumeSecret.of(labels.label()).key();
     }
 
     private void hear(Port sender, HistoryClaim claim, boolean asked) {
+        boolean trusted = known.filter(rule -> rule.journal().getHadClientKeys()).isEmpty() || HistoryLink.isSigned(claim, secret());
+        if (!trusted && !asked) {
+            return;
+        }
         if (known.filter(rule -> !claim.getDisksList().stream().allMatch(rule::isOwn)).isEmpty()) {
             rivals.remove(sender);
         } else if (rivals.size() < RIVALS_MAX) {
-            rivals.merge(sender, new Rival(claim, asked, System.nanoTime()),
+            rivals.merge(sender, new Rival(claim, asked && trusted, trusted, System.nanoTime()),
                     (before, now) -> before.asked && !now.asked && isSuperseding(before.claim) ? before : now);
         }
     }
@@ -146,7 +163,8 @@ public final class HistoryWatch implements AutoCloseable {
         var proof = proofs(out.stream().map(VolumeDevice::getUuid).toList()).filter(this::isSuperseding).findFirst();
         if (proof.isPresent()) {
             end(proof.get());
-        } else if (!stored && heard.filter(CopiesReport::hasJournal).isPresent()) {
+        } else if (heard.filter(CopiesReport::hasJournal)
+                .filter(report -> !storedHadKeys.equals(Optional.of(report.getJournal().getHadClientKeys()))).isPresent()) {
             store(known.orElseThrow());
         }
     }
@@ -172,14 +190,8 @@ public final class HistoryWatch implements AutoCloseable {
     private Stream<HistoryClaim> proofs(List<ByteString> out) {
         return Stream.concat(disks.refused().stream().map(point -> HistoryClaim.newBuilder().addDisks(point).build()),
                 rivals.values().stream().filter(rival -> rival.asked
-                        || (rival.claim.getDisksList().stream().map(JournalPoint::getDisk).anyMatch(out::contains) && trustsCallers()))
-                        .map(Rival::claim));
-    }
-
-    /// A reader may have learnt the key of the link: see docs/design/client-keys.md.
-    private boolean trustsCallers() {
-        return server.clientKeys(ManageClients.newBuilder().setKnownVersion(0).build(), LOOK_AGAIN)
-                .handle((keys, failure) -> failure == null && keys.getVersion() == 0).toCompletableFuture().join();
+                        || (rival.trusted && rival.claim.getDisksList().stream().map(JournalPoint::getDisk).anyMatch(out::contains)))
+                        .map(rival -> rival.claim.toBuilder().clearSignatures().build()));
     }
 
     private boolean isSuperseding(HistoryClaim claim) {
@@ -189,10 +201,11 @@ public final class HistoryWatch implements AutoCloseable {
 
     private void store(HistoryRule rule) throws IOException {
         var before = file.read();
-        if (!before.hasJournal() || !rule.isOwn(before.getJournal().getEnd())) {
+        boolean hadKeys = rule.journal().getHadClientKeys();
+        if (!before.hasJournal() || !rule.isOwn(before.getJournal().getEnd()) || before.getJournal().getHadClientKeys() != hadKeys) {
             file.change(next -> next.setJournal(rule.journal()));
         }
-        stored = true;
+        storedHadKeys = Optional.of(hadKeys);
     }
 
     private void end(HistoryClaim proof) throws IOException {

@@ -154,7 +154,7 @@ public abstract sealed class SecretKeeper implements LinkService, AutoCloseable 
         OfReader(Path given, ClientKey key, SecretFiles files) throws IOException {
             super(key.fsid(), new Keyring(key.key(), key.id()), files);
             this.given = given;
-            files.forgetAll();
+            files.forgetAll(given);
         }
 
         @Override

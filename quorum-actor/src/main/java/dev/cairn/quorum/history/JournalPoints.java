@@ -17,7 +17,8 @@ public final class JournalPoints {
 
     public static JournalSummary.Builder summary(ServerState state) {
         return JournalSummary.newBuilder().setFsid(state.geometry().getFsid()).addAllLineage(state.geometry().getLineageList())
-                .setEnd(stamp(state)).addAllDevices(state.chunks().devices()).addAllEpochs(state.epochs().list());
+                .setEnd(stamp(state)).addAllDevices(state.chunks().devices()).addAllEpochs(state.epochs().list())
+                .setHadClientKeys(state.clientKeys().version() != 0);
     }
 
     /// For the devices of a pair. The cost does not grow with the volume.
