@@ -87,7 +87,8 @@ public record Recovery(NodeConfig.Devices volume, HistoryRule.Consent consent, b
     }
 
     private static void beginHistory(VolumeDevices devices, ServerState state, RecoveredVolume.Builder report) throws IOException {
-        var first = NewHistory.now(VolumeHistory.Cause.RECOVERY, ProcFiles.hostName()).begin(state, state);
+        var first = NewHistory.now(VolumeHistory.Cause.RECOVERY, ProcFiles.hostName())
+                .begin(state, state, report.getEndedClientsCount() > 0);
         RecordedState.replace(devices.metadata(), devices.data(), first);
         report.setHistory(HistoryRule.of(first).name());
     }
@@ -118,6 +119,10 @@ public record Recovery(NodeConfig.Devices volume, HistoryRule.Consent consent, b
             report.addGivenUp(new HistoryText(rule).others(refused));
         }
         report.setLossAccepted(incomplete || !refused.isEmpty());
+        // Only a whole journal on the device has every revocation. The files of a slot may lag.
+        if (report.getLossAccepted() || (report.getJournalReplaced() && (scan.newest().isEmpty() || state.journalBlocks().isEmpty()))) {
+            report.addAllEndedClients(state.clientKeys().names());
+        }
         return state;
     }
 

@@ -20,16 +20,20 @@ public record NewHistory(long id, VolumeHistory.Cause cause, Instant began, Stri
         return new NewHistory(new SecureRandom().nextLong() | 1, cause, Instant.now(), host);
     }
 
-    /// Returns `first` as a state of this history.
+    /// Returns `first` as a state of this history. Only a recovery may begin with an outdated state, so only it ends the client keys.
     ///
     /// @param parent the state that the history comes from
     public ServerState begin(ServerState parent, ServerState first) {
+        return begin(parent, first, cause == VolumeHistory.Cause.RECOVERY);
+    }
+
+    /// @param endsKeys the state may be older than a revocation
+    public ServerState begin(ServerState parent, ServerState first, boolean endsKeys) {
         var lineage = parent.geometry().getLineageList();
         var ancestors = Stream.concat(Stream.of(0L), lineage.stream().map(VolumeHistory::getId))
                 .skip(Math.max(0, lineage.size() + 1 - ANCESTORS_MAX)).toList();
         var snapshot = first.snapshot().toBuilder();
-        // The state may be older than a revocation.
-        if (cause != VolumeHistory.Cause.NEW_ADDRESS && snapshot.hasClientKeys()) {
+        if (endsKeys && snapshot.hasClientKeys()) {
             snapshot.getClientKeysBuilder().clearKeys().setVersion(snapshot.getClientKeys().getVersion() + 1);
         }
         snapshot.getGeometryBuilder().clearLineage().addAllLineage(lineage).addLineageBuilder().setId(id).setCause(cause)

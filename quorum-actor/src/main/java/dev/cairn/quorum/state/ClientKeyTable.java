@@ -7,6 +7,7 @@ import dev.cairn.proto.ClientKeysChanged;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.jspecify.annotations.NullMarked;
@@ -42,6 +43,10 @@ public final class ClientKeyTable {
 
     public Collection<ClientKeyRecord> all() {
         return Collections.unmodifiableCollection(keys.values());
+    }
+
+    public List<String> names() {
+        return keys.values().stream().map(ClientKeyRecord::getName).sorted().toList();
     }
 
     /// The key to which this rid belongs.

@@ -86,6 +86,15 @@ final class RecoverCommand extends StateCommand.Printing {
             recovered.getGivenUpList().forEach(history -> print("gave up %s", history));
             print(recovered, label);
         }
+        warnOfEndedKeys(recovered);
+    }
+
+    private void warnOfEndedKeys(RecoveredVolume recovered) {
+        if (recovered.getEndedClientsCount() > 0) {
+            progress().warn(advice().complete(("these client keys %s: %s. When the volume is mounted, give each reader that you still "
+                    + "trust a new key from 'cairn client add --read-only NAME DIR'")
+                    .formatted(dryRun.wanted ? "would end" : "have ended", String.join(", ", recovered.getEndedClientsList()))));
+        }
     }
 
     /// The operator expects the volume in this state directory, so `up` must not make an empty one there.
@@ -170,7 +179,8 @@ final class RecoverCommand extends StateCommand.Printing {
             var history = dryRun.wanted ? "" : recover(disks);
             var recovered = RecoveredVolume.newBuilder().setFsid(disks.label().fsidText()).setAsOfSeconds(disks.asOf().getEpochSecond())
                     .addAllAbsentDisks(disks.absent()).setJournalOutdated(outdated.isPresent()).setJournalReplaced(true)
-                    .setLossAccepted(acceptLoss).setHistory(history).addAllGivenUp(choice.losses()).setDryRun(dryRun.wanted).build();
+                    .setLossAccepted(acceptLoss).setHistory(history).addAllGivenUp(choice.losses()).setDryRun(dryRun.wanted)
+                    .addAllEndedClients(choice.chosen().state().clientKeys().names()).build();
             if (json) {
                 json(recovered);
             } else if (dryRun.wanted) {
@@ -178,6 +188,7 @@ final class RecoverCommand extends StateCommand.Printing {
             } else {
                 printNextSteps(recovered);
             }
+            warnOfEndedKeys(recovered);
         }
     }
 
