@@ -184,7 +184,7 @@ public final class DeviceService implements LinkService {
             request.fail("this node has no device " + (open.getUuid().isEmpty() ? open.getDeviceValue() : "with that uuid"));
             return;
         }
-        var served = devices.computeIfAbsent(gate, _ -> new Served(gate, budgets.get(), new ReaderShare(readersMemory)));
+        var served = devices.computeIfAbsent(gate, _ -> new Served(gate, budgets.get(), new ReaderShare(readersMemory, System.nanoTime())));
         var user = new DeviceUser(open.getRid(), open.getEpoch());
         // The same for each open over one link: the mount may miss the answer to a second one.
         long id = shared.isPresent() ? request.link().id() ^ asked.getOpener() : 0;
@@ -249,8 +249,17 @@ public final class DeviceService implements LinkService {
         long bytes = request.frame().bulkBytes() + (long) (asked.hasVerify() ? Frame.BULK_MAX : readBytes);
         var budget = session.served.budget;
         long keyId = session.link.clientKeyId();
-        Runnable giveBack = keyId == 0 ? () -> budget.give(bytes) : () -> session.served.readers.give(keyId, bytes);
-        if (!(keyId == 0 ? budget.take(bytes, session.calls.get() == 0) : session.served.readers.take(keyId, bytes))) {
+        var readers = session.served.readers;
+        var ofReader = keyId == 0 ? null : new ReaderShare.Read(keyId, asked.getRead().getByteOffset(), bytes, System.nanoTime());
+        Runnable giveBack = ofReader == null ? () -> budget.give(bytes) : () -> readers.give(ofReader);
+        var verdict = ofReader != null ? readers.take(ofReader)
+                : budget.take(bytes, session.calls.get() == 0) ? ReaderShare.Verdict.ADMIT : ReaderShare.Verdict.BUSY;
+        if (verdict == ReaderShare.Verdict.KNOWN_BAD) {
+            request.reply(failed(session, new DeviceException("%s: a read near byte %d has failed lately, and is not repeated yet"
+                    .formatted(session.device.name(), asked.getRead().getByteOffset()))));
+            return;
+        }
+        if (verdict == ReaderShare.Verdict.BUSY) {
             // A mount of an older version opens the device again, which waits for its other calls.
             var busy = failed(DeviceFailure.Kind.NOT_OPEN, "the node is busy");
             busy.getFailureBuilder().setBusy(true);
@@ -294,6 +303,9 @@ public final class DeviceService implements LinkService {
         session.served.gate.ask(call).whenComplete((_, failure) -> {
             body.release();
             session.calls.decrementAndGet();
+            if (ofReader != null && (failure == null || (failure instanceof DeviceException why && why.isOfMedium()))) {
+                readers.ended(ofReader, failure != null, System.nanoTime());
+            }
             if (failure != null) {
                 success.release();
             }

@@ -58,6 +58,25 @@ public final class ReaderFilter {
             fields(NodeRequest.getDescriptor(), "introduce refuse_mount"),
             fields(DeviceRequest.getDescriptor(), "write flush start_write_back discard verify"));
 
+    /// The same for the fields of the permitted kinds. An honest reader leaves these out, and has to work without them.
+    static final Set<FieldDescriptor> REFUSED_FIELDS = union(
+            fields(ServerRequest.getDescriptor(), "writes of_reader"),
+            fields(RegisterMount.getDescriptor(), "fresh seqs takes_part_in_cuts"),
+            fields(HeldLock.getDescriptor(), "released_by"),
+            fields(ReleaseLock.getDescriptor(), "changed"),
+            fields(FindUsers.getDescriptor(), "grew write_back_inos written_ino"),
+            fields(InUse.getDescriptor(), "knows_writers"),
+            fields(ContentsWait.getDescriptor(), "nr write node agent"),
+            fields(FollowMap.getDescriptor(), """
+                    slow_devices damaged ended claims_job in_use verifies verified salvage compacts finished_round verifying"""),
+            fields(TotalCounts.getDescriptor(), "counts limits"),
+            fields(GetSnapshots.getDescriptor(), "wanted_name"),
+            fields(ManageCopies.getDescriptor(), """
+                    add remove force policy dry_run wants_map without_data_chunks replaced scrubbed sync_journal cancel"""),
+            fields(ExchangeSummaries.getDescriptor(), "own"),
+            fields(DeviceRequest.getDescriptor(), "repairs"),
+            fields(OpenDevice.getDescriptor(), "unsettled"));
+
     static final Set<FieldDescriptor> PERMITTED = union(
             fields(ServerRequest.getDescriptor(), """
                     protocol fsid rid request_nr register_mount renew_lease farewell park acquire_lock release_locks find_users in_use
@@ -78,7 +97,7 @@ public final class ReaderFilter {
             fields(FileLock.getDescriptor(), "ino rid owner flock first last write pid checkable"),
             fields(LockDelegation.getDescriptor(), "ino request_nr locks"),
             fields(StopWaiting.getDescriptor(), "waiter"),
-            fields(AwaitContents.getDescriptor(), "waiter wait"),
+            fields(AwaitContents.getDescriptor(), "waiter wait snapshot_nr"),
             fields(ContentsWait.getDescriptor(), "range data_version pid uid program nice waited_millis"),
             fields(BlockRange.getDescriptor(), "ino first count"),
             fields(ListWaits.getDescriptor(), "after follow waiter"),
@@ -214,7 +233,8 @@ public final class ReaderFilter {
             case GET_SNAPSHOTS -> request.getGetSnapshots().getSizes() || request.getGetSnapshots().getManifest() ? 200 : 5;
             case GET_MANIFEST -> 200;
             case GET_HORIZON, GET_TOTALS, LIST_WAITS, RENEW_LEASE -> 50;
-            case AWAIT_CONTENTS, LOCK_FILE, STOP_WAITING, GET_SPACE_REPORT -> 5;
+            case AWAIT_CONTENTS -> request.getAwaitContents().getSnapshotNr() != 0 ? 100 : 5;
+            case LOCK_FILE, STOP_WAITING, GET_SPACE_REPORT -> 5;
             default -> 1;
         };
     }

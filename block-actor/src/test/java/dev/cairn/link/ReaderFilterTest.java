@@ -2,6 +2,8 @@ package dev.cairn.link;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.Descriptors.Descriptor;
+import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import com.google.protobuf.UnknownFieldSet;
 import dev.cairn.proto.AcquireLock;
@@ -27,6 +29,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class ReaderFilterTest {
@@ -52,6 +55,22 @@ class ReaderFilterTest {
         assertThat(ENVELOPES.stream().flatMap(envelope -> RandomMessages.kinds(envelope).stream()))
                 .as("a new kind needs its row in ReaderFilter: in REFUSED_KINDS, unless a mount that only reads has to send it")
                 .allMatch(kind -> ReaderFilter.PERMITTED.contains(kind) != ReaderFilter.REFUSED_KINDS.contains(kind));
+    }
+
+    @Test
+    void every_field_of_a_permitted_kind_has_one_row() {
+        var undecided = ENVELOPES.stream().flatMap(envelope -> reachableFields(envelope.getDescriptorForType())).distinct()
+                .filter(field -> !ReaderFilter.REFUSED_KINDS.contains(field))
+                .filter(field -> ReaderFilter.PERMITTED.contains(field) == ReaderFilter.REFUSED_FIELDS.contains(field));
+        assertThat(undecided.map(FieldDescriptor::getFullName))
+                .as("a new field needs its row in ReaderFilter: in REFUSED_FIELDS, unless a mount that only reads has to send it")
+                .isEmpty();
+    }
+
+    private static Stream<FieldDescriptor> reachableFields(Descriptor type) {
+        return type.getFields().stream().flatMap(field -> Stream.concat(Stream.of(field),
+                field.getJavaType() == FieldDescriptor.JavaType.MESSAGE && ReaderFilter.PERMITTED.contains(field)
+                        ? reachableFields(field.getMessageType()) : Stream.empty()));
     }
 
     @Test
@@ -144,16 +163,6 @@ class ReaderFilterTest {
         var follow = FollowMap.newBuilder().setSettledVersion(9).setClaimsJob(true).setVerifies(true);
         assertThat(ReaderFilter.stripped(request().setFollowMap(follow).build()))
                 .isEqualTo(request().setFollowMap(FollowMap.newBuilder().setSettledVersion(9)).build());
-    }
-
-    @Test
-    void one_key_leaves_calls_to_the_others_and_all_keys_leave_some_to_writers() {
-        var share = new ReaderShare(new LinkBudget(1 << 30));
-        assertThat(IntStream.range(0, 100).filter(_ -> share.take(1, 4096)).count()).isEqualTo(ReaderShare.CALLS_OF_KEY_MAX);
-        assertThat(IntStream.range(0, 100).filter(key -> share.take(2 + key, 4096)).count())
-                .isEqualTo(ReaderShare.CALLS_MAX - ReaderShare.CALLS_OF_KEY_MAX);
-        share.give(1, 4096);
-        assertThat(share.take(1, 4096)).isTrue();
     }
 
     @Test

@@ -8,6 +8,7 @@ import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Restored;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
@@ -58,10 +59,28 @@ public final class StandIns {
                 .map(note -> new Xattrs.Note(note.name(), note.value())).toList());
     }
 
-    /// Returns the stand-in's inode number. It is an orphan, so a crash leaves nothing behind.
-    public static long create(Tx tx, Contents contents, Time now) {
+    /// The blocks of a file that a stand-in has. The end may lie behind the file's.
+    public record Window(long firstBlock, long endBlock) {
+        public static final Window WHOLE = new Window(0, Long.MAX_VALUE);
+
+        public boolean contains(long block) {
+            return firstBlock <= block && block < endBlock;
+        }
+    }
+
+    /// Returns the stand-in's inode number. It is an orphan, so a crash leaves nothing behind. Outside the window it has holes, so no
+    /// agent stages more, and nobody may read there.
+    public static long create(Tx tx, Contents contents, Window window, Time now) {
+        long blocks = Extents.blocks(contents.size);
+        if (window.firstBlock >= blocks) throw Errno.ENODATA.failure();
         var inode = Namespace.tmpfile(tx, Inode.ROOT_INO, 0, new Creator(0, 0, 0), now);
         Archive.restore(tx, inode.ino, new Restored(contents.version, contents.size, true, null, null, 0L, null));
+        // Before the notes, with which a hole would give the file a new version.
+        if (window.firstBlock > 0) Archive.punch(tx, inode.ino, contents.version, 0, window.firstBlock * Sizes.BLOCK_BYTES);
+        if (window.endBlock < blocks) {
+            long endByte = window.endBlock * Sizes.BLOCK_BYTES;
+            Archive.punch(tx, inode.ino, contents.version, endByte, contents.size - endByte);
+        }
         for (var note : contents.notes) Xattrs.set(tx, inode.ino, note.name(), note.value(), 0, false, now);
         return inode.ino;
     }

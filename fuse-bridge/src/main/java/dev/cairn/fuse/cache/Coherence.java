@@ -20,6 +20,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.LongPredicate;
+import java.util.stream.LongStream;
 import org.agrona.collections.LongArrayList;
 
 /// Keeps what the kernel remembers true while other machines use the volume: what is cached under a lock is dropped before the lock
@@ -194,7 +195,7 @@ public final class Coherence {
     public long[] inUse(long[] inos) {
         var used = Arrays.stream(inos).filter(ino -> !known.unlinked(ino) && !abandonIfUnused(ino)).toArray();
         for (long ino : used) unlinkedElsewhere(ino);
-        return used;
+        return LongStream.concat(Arrays.stream(used), Arrays.stream(inos).filter(reclaimer::keeps)).distinct().toArray();
     }
 
     /// The kernel knows an inode, but not that its last name has gone: it would keep it after the last close, for as long as there is

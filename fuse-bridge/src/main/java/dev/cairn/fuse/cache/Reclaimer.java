@@ -16,7 +16,9 @@ import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Locale;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -34,7 +36,7 @@ import org.slf4j.LoggerFactory;
 /// A file without a name may be open on other machines, so they are asked first. The machine that uses it deletes it later.
 ///
 /// Nothing is lost when it stops half-way: orphans and files that are being cut are listed as items, and the next mount goes
-/// on with them. The public methods only queue work, so any thread may call them, the mount's included.
+/// on with them. Unless they say otherwise, the public methods only queue work, so any thread may call them, the mount's included.
 public final class Reclaimer {
     private static final Logger log = LoggerFactory.getLogger(Reclaimer.class);
     /// So many are deleted in one operation: 50 microseconds when they are empty, for which others' operations wait.
@@ -62,6 +64,7 @@ public final class Reclaimer {
     private final LongConsumer onUsed, onTruncated;
     /// Apart, so that small files do not queue behind large ones, and nothing behind deletions that wait for a silent machine.
     private final Executor small = Threads.pool("cairn-reclaim-small", THREADS_MAX), large = Threads.pool("cairn-reclaim-large", THREADS_MAX), tails = Threads.pool("cairn-reclaim-tails", THREADS_MAX), chores = Threads.pool("cairn-reclaim-chores", THREADS_MAX);
+    private final Set<Long> kept = ConcurrentHashMap.newKeySet();
     private final AtomicBoolean makingRoom = new AtomicBoolean();
     /// Names that this mount may still remove before it looks whether too many are kept.
     private final AtomicLong namesUntilLook = new AtomicLong(NAMES_LOOK_MIN);
@@ -131,19 +134,35 @@ public final class Reclaimer {
         for (long ino : left) delete(ino);
     }
 
+    /// The node itself uses this file without a name, so no mount takes it for a dead one's. That lasts until it is deleted here.
+    public void keep(long ino) {
+        kept.add(ino);
+    }
+
+    boolean keeps(long ino) {
+        return kept.contains(ino);
+    }
+
     public void delete(long ino) {
+        kept.remove(ino);
         start(large, () -> deleteNow(ino));
     }
 
     /// Returns false if another machine uses the file.
     private boolean deleteNow(long ino) {
         if (unused(ino).length == 0) return false;
-        inSteps(OperationKind.DELETE_ORPHAN, ino, Orphans::deleteStep);
+        deleteUnused(ino);
         return true;
     }
 
-    /// Those that no other machine uses. None can begin to: they have no name.
-    private long[] unused(long... inos) {
+    /// For a file that [#unused] has returned. It blocks.
+    public void deleteUnused(long ino) {
+        kept.remove(ino);
+        inSteps(OperationKind.DELETE_ORPHAN, ino, Orphans::deleteStep);
+    }
+
+    /// Those that no other machine uses. None can begin to: they have no name. It blocks.
+    public long[] unused(long... inos) {
         var answer = new CompletableFuture<long[]>();
         client.submit(new MountEvent.FindUsers(inos, answer::complete));
         long[] used = answer.join();
@@ -185,6 +204,7 @@ public final class Reclaimer {
     }
 
     private boolean reap(long ino) {
+        if (keeps(ino)) return false;
         // What has a name may get users, and lose it, at any time: it is cut, and never deleted from here.
         if (run(OperationKind.NEXT_ORPHAN, tx -> Orphans.isNamed(tx, ino))) truncateNow(ino);
         else if (known.unlinked(ino)) return deleteNow(ino);
@@ -260,6 +280,11 @@ public final class Reclaimer {
     }
 
     // ---- running
+
+    /// For other work on files without a name, which has to end with the mount too.
+    public void inBackground(Runnable work) {
+        var _ = start(chores, work);
+    }
 
     /// `from` is 0, or what the step before has returned. The last one returns [Outcome#STEPS_DONE].
     private interface BoundedStep {

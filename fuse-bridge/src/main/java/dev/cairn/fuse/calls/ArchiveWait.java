@@ -7,6 +7,7 @@ import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.proto.AwaitContents;
 import dev.cairn.proto.BlockRange;
+import dev.cairn.proto.ContentsAnswer;
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
@@ -22,7 +23,7 @@ final class ArchiveWait {
     private ArchiveWait() {}
 
     /// Returns when the operation is to run again. Throws the archive's error, or EINTR after a signal.
-    static void await(Request request, Offline blocks, boolean writes, Duration waited) {
+    static ContentsAnswer await(Request request, Offline blocks, int snapshotNr, boolean writes, Duration waited) {
         var calls = request.calls;
         var buffer = request.buffer;
         long waiter = buffer.unique();
@@ -40,7 +41,8 @@ final class ArchiveWait {
         Runnable pagesWaitNoMore = locksPages ? calls.coherence.pagesWait(buffer.node(), lockedPages(request)) : () -> {};
         Runnable readWaitsNoMore = !readsPage ? () -> {} : calls.coherence.mappedFiles.readWaits(buffer.node(),
                 buffer.argU64(FuseProtocol.IO_OFFSET), buffer.argU32(FuseProtocol.IO_SIZE));
-        var answered = calls.ask(waiter, ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(waiter).setWait(wait)));
+        var answered = calls.ask(waiter, ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(waiter).setWait(wait)
+                .setSnapshotNr(snapshotNr)));
         if (readsPage && !program.name().isEmpty()) endWithProgram(calls, waiter, pid, answered);
         var answer = request.awaitOthers(answered);
         readWaitsNoMore.run();
@@ -49,6 +51,7 @@ final class ArchiveWait {
         endIfInterrupted(request, readsPage);
         // Without an answer the mount has ended or goes on as another one: the operation finds out.
         if (answer != null && answer.getContents().getErrno() != 0) throw Errno.of(answer.getContents().getErrno()).failure();
+        return answer == null ? ContentsAnswer.getDefaultInstance() : answer.getContents();
     }
 
     /// A truncation holds up the write-back of every page.

@@ -105,6 +105,7 @@ public final class Calls implements RequestHandler {
     final KillWatch kills;
     public final Reclaimer reclaimer;
     final RecallFiles recallFiles;
+    public final LentStandIns lentStandIns;
     public final Coherence coherence;
     public final Losses losses;
     final Counter checksumErrors;
@@ -153,7 +154,8 @@ public final class Calls implements RequestHandler {
         failedWriteBacks = new FailedWriteBacks(settings.mount(), client);
         backgroundLimit = new BackgroundLimit(settings.mount(), connectionFiles);
         reclaimer = new Reclaimer(client, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
-        recallFiles = new RecallFiles(client, reclaimer::delete);
+        recallFiles = new RecallFiles(client, reclaimer);
+        lentStandIns = new LentStandIns(client, reclaimer);
         losses = new Losses(settings.mount(), handles, lockOwners, registry);
         coherence = new Coherence(known, handles, kernelCache, reclaimer, new Growth(submitter));
         coherence.keepPruning();
@@ -267,6 +269,7 @@ public final class Calls implements RequestHandler {
         prefetcher.close();
         for (long ino : known.drainUnlinked()) reclaimer.delete(ino);
         if (answered) recallFiles.deleteAll();
+        lentStandIns.deleteAll();
         if (!reclaimer.awaitIdle(timeout)) log.info("{}: deleted files are still being freed; the next mount continues that", settings.mount());
         reclaimer.stop();
         if (answered) reclaimer.awaitIdle(timeout);

@@ -24,6 +24,7 @@ import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Capability;
 import dev.cairn.linux.Libc;
+import dev.cairn.proto.ContentsAnswer;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
@@ -260,7 +261,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
             try {
                 return operation.perform(kind, pin, onReader, attempt, done);
             } catch (Offline blocks) {
-                awaitContents(blocks, kind);
+                awaitContents(blocks, kind, 0);
             } catch (Errno.Failure e) {
                 var left = yieldedTurn;
                 yieldedTurn = null;
@@ -270,7 +271,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
         }
     }
 
-    private void awaitContents(Offline blocks, OperationKind kind) {
+    /// @param snapshotNr see [dev.cairn.proto.AwaitContents#getSnapshotNr]
+    ContentsAnswer awaitContents(Offline blocks, OperationKind kind, int snapshotNr) {
         // `cairn stage` asks by ioctl, and that is no accident.
         if (calls.settings.options().contains("norecall") && buffer.opcode() != IOCTL) throw Errno.ENODATA.failure();
         // Several pages are read-ahead, which no signal ends. After its failure the kernel asks for the page that a program needs.
@@ -278,8 +280,9 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
         mayWait();
         var left = turn;
         leaveGate();
-        ArchiveWait.await(this, blocks, kind.hold() != Hold.READ, Duration.ofNanos(System.nanoTime() - beganAt));
+        var answer = ArchiveWait.await(this, blocks, snapshotNr, kind.hold() != Hold.READ, Duration.ofNanos(System.nanoTime() - beganAt));
         if (left != null) enter(calls.gate.enterAgain(left));
+        return answer;
     }
 
     /// From now on [#read] looks at this snapshot, and [#run] fails.

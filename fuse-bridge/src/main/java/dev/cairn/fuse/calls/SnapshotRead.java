@@ -92,19 +92,22 @@ final class SnapshotRead {
         }
     }
 
-    private void recall(long version, long offlineEnd) {
+    private void recall(long version, long wantedEnd) {
         request.mayWait();
         long firstBlock = position / BLOCK;
-        long endBlock = Math.ceilDiv(offlineEnd, BLOCK);
+        long endBlock = Math.ceilDiv(wantedEnd, BLOCK);
         // A reader that wants to leave no trace, such as a mirror, must not bring a whole archive back online.
         int traceless = FuseProtocol.O_DIRECT | FuseProtocol.O_NOATIME;
         boolean staysOffline = (request.buffer.argU32(FuseProtocol.IO_OPEN_FLAGS) & traceless) == traceless;
-        var source = calls.recallFiles.open(view, inode, version, firstBlock, endBlock, staysOffline);
+        var source = calls.recallFiles.open(view, inode, version, firstBlock, endBlock, staysOffline,
+                () -> borrow(new Offline(inode.ino, firstBlock, endBlock - firstBlock, version, 0)));
+        long offlineEnd = source.window().endBlock() < endBlock ? source.window().endBlock() * BLOCK : wantedEnd;
         try {
             request.runLive(OperationKind.READ, null, live -> {
                 var now = Attributes.get(live, source.ino());
+                // A stand-in that is half deleted is empty, and would read as zeros.
                 boolean same = now.ino == inode.ino ? StandIns.hasContents(live, now, inode, firstBlock, endBlock)
-                        : now.dataVersion == source.dataVersion();
+                        : now.dataVersion == source.dataVersion() && !now.truncating();
                 if (!same) throw Errno.ESTALE.failure();
                 FileData.planRead(live, source.ino(), position, offlineEnd - position, plan);
                 return plan;
@@ -128,6 +131,19 @@ final class SnapshotRead {
             }
         }
         zero(Math.max(offset, inode.zeroFrom), Math.min(position, Math.ceilDiv(inode.zeroFrom, BLOCK) * BLOCK));
+    }
+
+    private RecallFiles.Source borrow(Offline blocks) {
+        while (true) {
+            var answer = request.awaitContents(blocks, OperationKind.READ, nr);
+            if (answer.hasStandIn()) {
+                var lent = answer.getStandIn();
+                return new RecallFiles.Source(lent.getIno(), lent.getDataVersion(),
+                        new StandIns.Window(lent.getFirstBlock(), lent.getEndBlock()));
+            }
+            // It fails if the mount has ended, or the snapshot.
+            calls.client.snapshots.require(nr, false);
+        }
     }
 
     private void zero(long from, long to) {

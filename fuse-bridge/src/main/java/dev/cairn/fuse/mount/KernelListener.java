@@ -3,6 +3,7 @@ package dev.cairn.fuse.mount;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.fuse.cache.Coherence;
 import dev.cairn.fuse.calls.Calls;
+import dev.cairn.proto.LendStandIn;
 import dev.cairn.transaction.mount.Loss;
 import dev.cairn.transaction.mount.MountListener;
 import java.util.function.Consumer;
@@ -75,6 +76,11 @@ public abstract class KernelListener implements MountListener {
     public final void writeBackFiles(long[] inos, Consumer<long[]> then) {
         if (kernel == null) then.accept(NONE);
         else kernel.writeBackFiles(inos).thenAccept(then);
+    }
+
+    @Override
+    public final void lendStandIn(LendStandIn order) {
+        if (calls != null) calls.lentStandIns.lend(order);
     }
 
     @Override

@@ -83,7 +83,11 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     /// Adds what the server says of the mounts and agents of the whole volume.
     void describe(NodeReport.Builder report, MountsSeen seen) {
         report.addAllAgents(seen.getAgentsList()).addAllVolumeMounts(seen.getMountsList()).setFormat(Formats.ofField(seen.getFormat()));
-        long longestWait = seen.getMountsList().stream().mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);
+        // A reader can claim any wait, so only its own node warns of one.
+        long ownRid = volume.mounted().map(mount -> ridAtServer(mount.status().rid())).orElse(0L);
+        long longestWait = seen.getMountsList().stream()
+                .filter(mount -> mount.getRid() == ownRid || !ReaderFilter.isReader(mount.getNode()))
+                .mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);
         for (var condition : ofArchive(seen.getAgentsList(), Duration.ofMillis(longestWait))) addOnce(report, condition);
         seen.getExpulsionsList().forEach(what -> new Condition(Name.SLOTS_CUT, what,
                 "repair the network or the firewall between the two; the expelled node then continues by itself").addTo(report));
@@ -173,7 +177,7 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
             found.add(new Condition(Name.LIMIT_EXCEEDED, server.exceeded().getFirst()
                     + (server.exceeded().size() == 1 ? "" : ", and %d more".formatted(server.exceeded().size() - 1))));
         }
-        found.addAll(ofArchive(server.archive().agents(), server.archive().longestWait()));
+        found.addAll(ofArchive(server.archive().agents(), server.archive().longestWaitWithSecret()));
     }
 
     static Optional<Condition> ofHeap(SpaceReport space, long heapBytes) {

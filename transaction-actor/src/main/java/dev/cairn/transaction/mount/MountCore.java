@@ -231,6 +231,9 @@ public final class MountCore {
             case RECALL_DELEGATION -> programLocks.giveBack(message.getRecallDelegation().getIno(), message.getRecallDelegation().getRequestNr());
             case CHECK_LOCKS -> programLocks.check(message.getCheckLocks(), settings.listener()::awaitReleases);
             case REAP_ORPHANS -> settings.listener().reapOrphans();
+            case LEND_STAND_IN -> {
+                if (active()) settings.listener().lendStandIn(message.getLendStandIn());
+            }
             case MAP_DELTA -> {}        // followed above
             case SERVER_BEGAN -> {}     // the mount has registered again, above
             case PART, BODY_NOT_SET -> log.warn("the server sent a message that this version does not know");

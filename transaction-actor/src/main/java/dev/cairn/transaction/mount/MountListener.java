@@ -1,5 +1,6 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.proto.LendStandIn;
 import java.util.function.Consumer;
 
 /// Told by a mount, on its thread: must not block.
@@ -56,6 +57,9 @@ public interface MountListener {
     default void writeBackFiles(long[] inos, Consumer<long[]> then) {
         then.accept(new long[0]);
     }
+
+    /// A reader needs a file that it cannot make itself. Without an answer the server asks another mount.
+    default void lendStandIn(LendStandIn order) {}
 
     /// A mount of another machine has died: the files without a name that nobody uses any more are to be deleted.
     void reapOrphans();

@@ -27,7 +27,8 @@ final class ClientCommand extends Cairn.Group {
         return "%s, %s, %s".formatted(client.getName(), client.getAccess(),
                 client.getAddressesCount() == 0 ? "not in use" : "in use from " + String.join(", ", client.getAddressesList()))
                 + (client.getNodesCount() == 0 ? "" : ", mounted by " + String.join(", ", client.getNodesList()))
-                + (client.getEvictions() == 0 ? "" : "; evictions for keeping others waiting: " + client.getEvictions());
+                + (client.getEvictions() == 0 ? "" : "; evictions for keeping others waiting: " + client.getEvictions())
+                + (client.getSuspendedSeconds() == 0 ? "" : "; it gets no new mount for " + client.getSuspendedSeconds() + " s");
     }
 
     private abstract static class Order extends Cairn.Subcommand {

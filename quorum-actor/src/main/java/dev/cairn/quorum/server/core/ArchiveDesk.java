@@ -8,9 +8,12 @@ import dev.cairn.proto.ContentsAnswer;
 import dev.cairn.proto.ContentsCameTaken;
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.FailWaits;
+import dev.cairn.proto.LendStandIn;
 import dev.cairn.proto.ListWaits;
+import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.StandInLent;
 import dev.cairn.proto.TakeWaits;
 import dev.cairn.proto.WaitsFailed;
 import dev.cairn.proto.WaitsListed;
@@ -26,6 +29,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.function.LongFunction;
 import java.util.function.LongPredicate;
+import java.util.function.Supplier;
 
 /// Who waits for contents that are in an archive, on all mounts of the volume, and which agent brings them. Soft state: who waits asks
 /// a new server again, and agents take again.
@@ -44,7 +48,7 @@ final class ArchiveDesk {
     private static final int WAITS_BYTES_MAX = 6500, HELD_MAX = 128;
     /// The holder of a client key may wait for blocks that are online, and an agent keeps such a wait for ever. So these waits get only
     /// a part of an agent's room, and the agent also takes other waits that overlap them.
-    static final int HELD_WITH_KEY_MAX = HELD_MAX / 2;
+    static final int HELD_WITH_KEY_MAX = HELD_MAX / 2, HELD_OF_KEY_MAX = HELD_WITH_KEY_MAX / 2;
 
     /// @param number the mount's
     private record WaiterId(long rid, long number) {}
@@ -58,7 +62,10 @@ final class ArchiveDesk {
         long asks;
         /// The last request that was answered, how, and when.
         long answered, answeredNanos;
-        int errno;
+        ContentsAnswer outcome = ContentsAnswer.getDefaultInstance();
+        /// Not 0: it waits for a writer to lend it a stand-in for a file of this snapshot, and no agent gets it.
+        int snapshotNr;
+        int lender;
         /// Since then something has come.
         boolean came;
         /// Agents that cannot bring its contents.
@@ -80,6 +87,10 @@ final class ArchiveDesk {
 
         boolean hasClientKey() {
             return ReaderFilter.isReader(wanted.getNode());
+        }
+
+        boolean hasKeyOf(Waiter other) {
+            return hasClientKey() && other.hasClientKey() && ReaderFilter.rid(id.rid, 0) == ReaderFilter.rid(other.id.rid, 0);
         }
 
         boolean isTaken(long nowNanos) {
@@ -104,8 +115,14 @@ final class ArchiveDesk {
     /// Of agents, and of who looks at the queue, as long as there is nothing to say.
     private final List<ServerRequest> questions = new ArrayList<>();
 
-    /// @param nodes by rid, the node of a mount
-    ArchiveDesk(LongFunction<String> nodes) {
+    private final Supplier<List<Long>> writers;
+    /// Counts the writers round, up to the one that has lent a stand-in last.
+    private int lender;
+
+    /// @param nodes   by rid, the node of a mount
+    /// @param writers the rids of those that are likely to answer
+    ArchiveDesk(LongFunction<String> nodes, Supplier<List<Long>> writers) {
+        this.writers = writers;
         this.nodes = nodes;
     }
 
@@ -115,6 +132,7 @@ final class ArchiveDesk {
             case AWAIT_CONTENTS -> await(draft, rid, nr, request.getAwaitContents(), nowNanos);
             case CONTENTS_CAME -> {
                 for (var range : request.getContentsCame().getRangesList()) came(draft, range, nowNanos);
+                if (request.getContentsCame().hasLent()) lent(draft, request.getContentsCame().getLent(), nowNanos);
                 draft.reply(rid, nr, ServerReply.newBuilder().setContentsCame(ContentsCameTaken.getDefaultInstance()));
             }
             case FAIL_WAITS -> draft.reply(rid, nr, ServerReply.newBuilder().setWaitsFailed(
@@ -176,21 +194,47 @@ final class ArchiveDesk {
         }
         var wanted = asked.getWait();
         // A part of it may have come.
-        if (waiter == null || waiter.wanted.getDataVersion() != wanted.getDataVersion() || !within(wanted.getRange(), waiter.wanted.getRange())) {
+        if (waiter == null || waiter.wanted.getDataVersion() != wanted.getDataVersion() || !within(wanted.getRange(), waiter.wanted.getRange())
+                || waiter.snapshotNr != asked.getSnapshotNr()) {
             waiter = new Waiter(id, wanted.toBuilder().setNode(nodes.apply(rid)).build(), nowNanos);
-            waiter.came = true;
+            waiter.snapshotNr = asked.getSnapshotNr();
+            waiter.came = waiter.snapshotNr == 0;
             waiters.put(id, waiter);
         }
         waiter.wanted = waiter.wanted.toBuilder().setRange(wanted.getRange()).build();
+        if (waiter.snapshotNr != 0) askForStandIn(draft, waiter, nr);
         waiter.asks = nr;
         if (waiter.came) answer(draft, waiter, 0, nowNanos);
         else if (waiter.wanted.getNr() == 0) waiter.wanted = waiter.wanted.toBuilder().setNr(draft.seq()).build();
     }
 
+    /// A writer may be too old, or have lent its share to this key. So a request that comes again goes to the next one.
+    private void askForStandIn(DecisionDraft draft, Waiter waiter, long nr) {
+        var rids = writers.get();
+        if (rids.isEmpty()) return;
+        if (waiter.asks == nr) waiter.lender++;
+        else waiter.lender = lender;
+        var range = waiter.wanted.getRange();
+        draft.send(rids.get(Math.floorMod(waiter.lender, rids.size())), ServerMessage.newBuilder().setLendStandIn(LendStandIn.newBuilder()
+                .setRid(waiter.id.rid).setWaiter(waiter.id.number).setRequestNr(nr).setSnapshotNr(waiter.snapshotNr).setIno(range.getIno())
+                .setDataVersion(waiter.wanted.getDataVersion()).setBlock(range.getFirst())));
+    }
+
+    private void lent(DecisionDraft draft, StandInLent lent, long nowNanos) {
+        var waiter = waiters.get(new WaiterId(lent.getOrder().getRid(), lent.getOrder().getWaiter()));
+        if (waiter == null || waiter.asks != lent.getOrder().getRequestNr()) return;
+        lender = waiter.lender;
+        answer(draft, waiter, lent.getAnswer(), nowNanos);
+    }
+
     private static void answer(DecisionDraft draft, Waiter waiter, int errno, long nowNanos) {
+        answer(draft, waiter, ContentsAnswer.newBuilder().setErrno(errno).build(), nowNanos);
+    }
+
+    private static void answer(DecisionDraft draft, Waiter waiter, ContentsAnswer outcome, long nowNanos) {
         waiter.answered = waiter.asks;
         waiter.answeredNanos = nowNanos;
-        waiter.errno = errno;
+        waiter.outcome = outcome;
         waiter.asks = 0;
         waiter.came = false;
         waiter.postponed = false;
@@ -200,12 +244,12 @@ final class ArchiveDesk {
     }
 
     private static void reply(DecisionDraft draft, Waiter waiter, long nr) {
-        draft.reply(waiter.id.rid, nr, ServerReply.newBuilder().setContents(ContentsAnswer.newBuilder().setErrno(waiter.errno)));
+        draft.reply(waiter.id.rid, nr, ServerReply.newBuilder().setContents(waiter.outcome));
     }
 
     private void came(DecisionDraft draft, BlockRange range, long nowNanos) {
         for (var waiter : waiters.values()) {
-            if (!overlap(waiter.wanted.getRange(), range)) continue;
+            if (waiter.snapshotNr != 0 || !overlap(waiter.wanted.getRange(), range)) continue;
             waiter.came = true;
             if (waiter.waits()) answer(draft, waiter, 0, nowNanos);
         }
@@ -308,17 +352,18 @@ final class ArchiveDesk {
         // The answer to this request may have been lost.
         var given = new ArrayList<>(own);
         given.removeIf(waiter -> waiter.takenBy != nr);
-        free.removeIf(waiter -> !waiter.waits() || waiter.notOf.contains(asked.getAgent()));
+        free.removeIf(waiter -> !waiter.waits() || waiter.snapshotNr != 0 || waiter.notOf.contains(asked.getAgent()));
         free.removeIf(waiter -> waiter.postponed && nowNanos - waiter.takenNanos < POSTPONED_FOR.toNanos());
         free.sort(Comparator.<Waiter>comparingInt(waiter -> waiter.wanted.getNice())
                 .thenComparingLong(waiter -> waiter.postponed ? waiter.takenNanos - nowNanos : Long.MIN_VALUE));
         int bytes = 0;
         for (var waiter : free) {
             if (given.size() >= asked.getMore() || own.size() >= HELD_MAX || bytes > WAITS_BYTES_MAX) break;
-            if (waiter.hasClientKey() && own.stream().filter(Waiter::hasClientKey).count() >= HELD_WITH_KEY_MAX) continue;
+            if (waiter.hasClientKey() && (own.stream().filter(Waiter::hasClientKey).count() >= HELD_WITH_KEY_MAX
+                    || own.stream().filter(waiter::hasKeyOf).count() >= HELD_OF_KEY_MAX)) continue;
             // An agent is bringing some of its blocks already.
             if (taken.stream().anyMatch(other -> overlap(other.wanted.getRange(), waiter.wanted.getRange())
-                    && !(other.hasClientKey() && !waiter.hasClientKey() && other.agent == asked.getAgent()))) continue;
+                    && !(other.hasClientKey() && !waiter.hasKeyOf(other) && other.agent == asked.getAgent()))) continue;
             waiter.agent = asked.getAgent();
             waiter.takenBy = nr;
             for (var list : List.of(taken, own, given)) list.add(waiter);

@@ -19,7 +19,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.function.LongToIntFunction;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
@@ -33,13 +32,12 @@ final class ClientKeyDesk {
     private static final Duration LINK_SHOWN_FOR = Duration.ofSeconds(3);
 
     private final ServerState state;
-    private final LongToIntFunction evictions;
+    private final ReaderDesk readers;
     private final Map<ClientLink, Long> reportedNanos = new HashMap<>();
 
-    /// @param evictions by key id
-    ClientKeyDesk(ServerState state, LongToIntFunction evictions) {
+    ClientKeyDesk(ServerState state, ReaderDesk readers) {
         this.state = state;
-        this.evictions = evictions;
+        this.readers = readers;
     }
 
     void manage(DecisionDraft draft, ServerRequest request, long unixSeconds, long nowNanos) {
@@ -64,7 +62,7 @@ final class ClientKeyDesk {
         order.getLinksList().forEach(link -> reportedNanos.put(link, nowNanos));
         var report = ClientsReport.newBuilder();
         if (!order.hasKnownVersion()) {
-            report.addAllClients(rows());
+            report.addAllClients(rows(nowNanos));
         } else if (order.getKnownVersion() == keys.version()) {
             report.getTableBuilder().setVersion(keys.version());
         } else {
@@ -115,7 +113,7 @@ final class ClientKeyDesk {
         reportedNanos.values().removeIf(reported -> nowNanos - reported > LINK_SHOWN_FOR.toNanos());
     }
 
-    List<ClientRow> rows() {
+    List<ClientRow> rows(long nowNanos) {
         var addresses = reportedNanos.keySet().stream()
                 .collect(Collectors.groupingBy(ClientLink::getKeyId, Collectors.mapping(ClientLink::getAddress, Collectors.toList())));
         var nodes = state.mounts().values().stream().filter(mount -> mount.isReader).collect(Collectors.groupingBy(
@@ -125,7 +123,8 @@ final class ClientKeyDesk {
                 .map(key -> ClientRow.newBuilder().setName(key.getName()).setAccess("read-only").setCreatedSec(key.getCreatedSec())
                         .addAllAddresses(addresses.getOrDefault(key.getId(), List.of()).stream().sorted().toList())
                         .addAllNodes(nodes.getOrDefault(ReaderFilter.rid(key.getId(), 0), List.of()).stream().distinct().sorted().toList())
-                        .setEvictions(evictions.applyAsInt(key.getId())).build())
+                        .setEvictions(readers.evictions(key.getId()))
+                        .setSuspendedSeconds((int) Math.ceilDiv(readers.suspension(key.getId(), nowNanos).toMillis(), 1000)).build())
                 .toList();
     }
 }

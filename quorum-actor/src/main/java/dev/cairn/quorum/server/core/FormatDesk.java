@@ -47,6 +47,10 @@ public final class FormatDesk {
         return program.formatMax >= state.format();
     }
 
+    boolean isTooOld(long rid) {
+        return programs.containsKey(rid) && programs.get(rid).formatMax < state.format();
+    }
+
     String whyNotAdmitted(long rid) {
         var program = programs.get(rid);
         return "the volume has format %d, and this node's Cairn (%s) opens formats up to %d; install Cairn %s here"
@@ -88,7 +92,8 @@ public final class FormatDesk {
             return Optional.of("the server knows formats up to %d; install the new Cairn on all quorum slots first"
                     .formatted(Formats.NEWEST));
         }
-        for (var mount : state.mounts().values()) {
+        // A reader can claim any version, and can spoil nothing. ReaderDesk shuts it out if it does not know the new format.
+        for (var mount : state.writers().values()) {
             var program = programs.get(mount.rid);
             if (program == null) {
                 return Optional.of("node %s has not told this server its version yet; see 'cairn status', then try again"

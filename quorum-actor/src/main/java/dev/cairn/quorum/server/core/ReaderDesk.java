@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server.core;
 
+import dev.cairn.link.DutyCycle;
 import dev.cairn.link.ReaderFilter;
 import dev.cairn.link.TokenBucket;
 import dev.cairn.proto.FileLock;
@@ -16,18 +17,24 @@ import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// Keeps the mounts that have a client key from stopping the others. [ReaderFilter] has decided what they may ask. This desk decides
-/// how much, and evicts a reader that keeps others waiting. All its state is soft. docs/design/client-keys.md has the design.
+/// how much. All waits that a key causes count in one [DutyCycle]. While that is exceeded, the key's mounts are evicted as soon as they
+/// are in the way, and it gets no new ones. All state is soft. docs/design/client-keys.md has the design.
 @NullMarked
 final class ReaderDesk {
     static final Duration WAIT_MAX = Duration.ofSeconds(30);
     static final int MOUNTS_OF_KEY_MAX = 16;
+    /// Others still wait for so long after an eviction.
+    private static final Duration FREED_WITHIN = Duration.ofSeconds(10);
     private static final Logger LOG = LoggerFactory.getLogger(ReaderDesk.class);
     /// Each mount that comes and goes costs a fence at every disk.
     private static final Duration MOUNT_EVERY = Duration.ofSeconds(10);
@@ -53,20 +60,24 @@ final class ReaderDesk {
     private final OpenFilesDesk openFiles;
     private final MapDesk maps;
     private final ManifestNews manifest;
+    private final FormatDesk formats;
     private final ReaderQuotas quotas;
-    /// Both by the first rid of the key.
+    /// These three by the first rid of the key.
+    private final Map<Long, DutyCycle> obstruction = new HashMap<>();
     private final Map<Long, TokenBucket> newMounts = new HashMap<>();
     private final Map<Long, Integer> evictions = new HashMap<>();
     /// By rid, the version of the chunk map that the reader has to settle next.
     private final Map<Long, Long> owedVersions = new HashMap<>();
     /// By the wanted lock without its owner, the last attempt of a writer that a reader's lock has foiled.
     private final Map<FileLock, Attempt> attempts = new HashMap<>();
-    private Map<Wait, Long> waitedNanos = new HashMap<>();
+    /// Those of the last tick.
+    private Set<Wait> waits = new HashSet<>();
     private long tickNanos;
     private boolean hasClosedOrphan;
 
     ReaderDesk(ServerState state, LeaseDesk leases, LockTable locks, FileLockDesk fileLocks, OpenFilesDesk openFiles, MapDesk maps,
-            ManifestNews manifest, ReaderQuotas quotas) {
+            ManifestNews manifest, FormatDesk formats, ReaderQuotas quotas) {
+        this.formats = formats;
         this.state = state;
         this.leases = leases;
         this.locks = locks;
@@ -96,12 +107,15 @@ final class ReaderDesk {
         }
         var verdict = leases.lives(rid) ? quotas.judge(request, nowNanos) : ReaderQuotas.Verdict.ADMIT;
         if (verdict == ReaderQuotas.Verdict.EVICT) {
-            evict(rid, "holds too many locks");
+            evict(rid, "holds too many locks", nowNanos);
         }
         return verdict == ReaderQuotas.Verdict.ADMIT;
     }
 
     private boolean admitsMount(long rid, long nowNanos) {
+        if (suspension(rid, nowNanos).isPositive()) {
+            return false;
+        }
         var others = state.mounts().subMap(ReaderFilter.rid(rid, 0), true, ReaderFilter.rid(rid, -1), true).keySet();
         if (others.size() >= MOUNTS_OF_KEY_MAX) {
             others.stream().filter(other -> state.isReader(other) && leases.isSilent(other, nowNanos)).forEach(leases::shutOut);
@@ -119,7 +133,7 @@ final class ReaderDesk {
         if (fileLocks.inTheWay(wanted).stream().anyMatch(lock -> state.isReader(lock.getRid()))) {
             attempts.put(range, new Attempt(wanted, nowNanos));
         } else if (attempts.remove(range) != null) {
-            waitedNanos.keySet().removeIf(wait -> wait.which.equals(range));
+            waits.removeIf(wait -> wait.which.equals(range));
         }
     }
 
@@ -137,21 +151,21 @@ final class ReaderDesk {
         long passedNanos = Math.clamp(nowNanos - tickNanos, 0, TICK_MAX.toNanos());
         tickNanos = nowNanos;
         quotas.tick();
-        newMounts.keySet().removeIf(firstRid -> state.clientKeys().ofRid(firstRid).isEmpty());
-        evictions.keySet().removeIf(firstRid -> state.clientKeys().ofRid(firstRid).isEmpty());
+        for (var byKey : List.of(newMounts, evictions, obstruction)) {
+            byKey.keySet().removeIf(firstRid -> state.clientKeys().ofRid(firstRid).isEmpty());
+        }
         owedVersions.keySet().retainAll(state.mounts().keySet());
         attempts.values().removeIf(attempt -> nowNanos - attempt.atNanos > POLLS_WITHIN.toNanos());
         var readers = state.mounts().values().stream().filter(mount -> mount.isReader).toList();
-        readers.stream().filter(reader -> state.clientKeys().ofRid(reader.rid).isEmpty()).forEach(reader -> leases.shutOut(reader.rid));
-        var waited = new HashMap<Wait, Long>();
-        for (var obstacle : readers.isEmpty() ? List.<Obstacle>of() : obstacles(readers, revokes)) {
-            long nanos = waitedNanos.getOrDefault(obstacle.blocked, -passedNanos) + passedNanos;
-            waited.put(obstacle.blocked, nanos);
-            if (nanos >= WAIT_MAX.toNanos()) {
-                evict(obstacle.rid, "has kept others waiting for " + obstacle.blocked.what);
-            }
-        }
-        waitedNanos = waited;
+        readers.stream().filter(reader -> state.clientKeys().ofRid(reader.rid).isEmpty() || formats.isTooOld(reader.rid))
+                .forEach(reader -> leases.shutOut(reader.rid));
+        var obstacles = readers.isEmpty() ? List.<Obstacle>of() : obstacles(readers, revokes);
+        // An honest reader is often in the way for a round trip, so a wait counts only from its second tick on.
+        var lasting = obstacles.stream().filter(obstacle -> waits.contains(obstacle.blocked)).toList();
+        waits = obstacles.stream().map(Obstacle::blocked).collect(Collectors.toCollection(HashSet::new));
+        lasting.stream().map(obstacle -> obstacle.blocked.firstRid).distinct().forEach(firstRid -> charge(firstRid, passedNanos, nowNanos));
+        lasting.stream().filter(obstacle -> suspension(obstacle.rid, nowNanos).isPositive()).toList()
+                .forEach(obstacle -> evict(obstacle.rid, "has kept others waiting for " + obstacle.blocked.what, nowNanos));
         if (hasClosedOrphan) {
             hasClosedOrphan = false;
             leases.heardLast().ifPresent(writer -> {
@@ -200,12 +214,24 @@ final class ReaderDesk {
     }
 
     /// Its locks go to others when its lease has ended, because an honest reader's kernel answers from its caches until then.
-    private void evict(long rid, String why) {
+    private void evict(long rid, String why, long nowNanos) {
         if (leases.lives(rid)) {
+            charge(rid, FREED_WITHIN.toNanos(), nowNanos);
             LOG.warn("the read-only mount {} is evicted, because it {}", "%016x".formatted(rid) + " of " + nodeOf(rid), why);
             evictions.merge(ReaderFilter.rid(rid, 0), 1, Integer::sum);
             leases.shutOut(rid);
         }
+    }
+
+    private void charge(long rid, long waitedNanos, long nowNanos) {
+        obstruction.computeIfAbsent(ReaderFilter.rid(rid, 0), _ -> new DutyCycle(WAIT_MAX, nowNanos - waitedNanos))
+                .charge(waitedNanos, nowNanos);
+    }
+
+    /// For how long the key of this rid, or with this id, gets no new mount.
+    Duration suspension(long rid, long nowNanos) {
+        var waited = obstruction.get(ReaderFilter.rid(rid, 0));
+        return waited == null ? Duration.ZERO : waited.rest(nowNanos);
     }
 
     private String nodeOf(long rid) {

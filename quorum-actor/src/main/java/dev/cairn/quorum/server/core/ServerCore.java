@@ -96,7 +96,7 @@ public final class ServerCore {
         openFiles = new OpenFilesDesk(state);
         fileLocks = new FileLockDesk(wanted -> ParkingDesk.reserves(state, wanted));
         parking = new ParkingDesk(state, fileLocks, openFiles);
-        archive = new ArchiveDesk(rid -> state.mounts().get(rid).nodeId);
+        archive = new ArchiveDesk(rid -> state.mounts().get(rid).nodeId, this::heardWriters);
         merges = new MergeDesk(state, validator, manifest);
         reading = new StateReading(state);
         clock = new ServerClock(state, timeOfDay);
@@ -114,9 +114,9 @@ public final class ServerCore {
         mounts = new MountDesk(state, settings, clock, formats, leases, handovers, nodes, manifest, locks, horizon, fileLocks, openFiles,
                 archive, freeing, chunks);
         confirmations = new ConfirmationDesk(state, leases, handovers, nodes, mounts);
-        readers = new ReaderDesk(state, leases, lockTable, fileLocks, openFiles, chunks.maps, manifest,
+        readers = new ReaderDesk(state, leases, lockTable, fileLocks, openFiles, chunks.maps, manifest, formats,
                 new ReaderQuotas(state, settings, lockTable, fileLocks, archive, horizon));
-        clientKeys = new ClientKeyDesk(state, readers::evictions);
+        clientKeys = new ClientKeyDesk(state, readers);
     }
 
     /// First call of a term, after the journal has been replayed; its events are persisted before any request is decided.
@@ -226,7 +226,7 @@ public final class ServerCore {
             case GET_SPACE_REPORT -> draft.reply(request, ServerReply.newBuilder().setSpaceReport(state.report()));
             case GET_TOTALS -> draft.reply(request, ServerReply.newBuilder().setTotalsRead(totals.read(request.getGetTotals())));
             case GET_MOUNTS -> draft.reply(request,
-                    ServerReply.newBuilder().setMountsSeen(mounts.seen(nowNanos).toBuilder().addAllClients(clientKeys.rows())));
+                    ServerReply.newBuilder().setMountsSeen(mounts.seen(nowNanos).toBuilder().addAllClients(clientKeys.rows(nowNanos))));
             case MANAGE_CLIENTS -> clientKeys.manage(draft, request, clock.now(nowNanos).getUnixSeconds(), nowNanos);
             case FIND_MOUNT -> draft.reply(request, ServerReply.newBuilder().setMountFound(mounts.find(draft, request.getFindMount(), nowNanos)));
             case READ_STATE -> reading.read(draft, request, request.getReadState());
@@ -378,7 +378,12 @@ public final class ServerCore {
 
     public ArchiveStatus archive(long nowNanos) {
         var waits = archive.waits(_ -> true, nowNanos);
-        return new ArchiveStatus(state.totals().ofVolume(Total.ONLINE), state.totals().ofVolume(Total.OFFLINE), waits.count(), waits.longest(), archive.agents(), archive.done());
+        return new ArchiveStatus(state.totals().ofVolume(Total.ONLINE), state.totals().ofVolume(Total.OFFLINE), waits.count(), waits.longest(),
+                archive.waits(rid -> !state.isReader(rid), nowNanos).longest(), archive.agents(), archive.done());
+    }
+
+    private List<Long> heardWriters() {
+        return state.writers().keySet().stream().filter(leases::lives).filter(leases::isHeard).toList();
     }
 
     public int locks() {

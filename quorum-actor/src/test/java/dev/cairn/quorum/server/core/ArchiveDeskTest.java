@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 class ArchiveDeskTest {
     private static final long SECOND = 1_000_000_000, A = 1, B = 2, AGENT = 70, OTHER = 71;
 
-    private final ArchiveDesk desk = new ArchiveDesk(rid -> "node-" + rid);
+    private final ArchiveDesk desk = new ArchiveDesk(rid -> "node-" + rid, List::of);
     private final ServerState state = new ServerState();
     private final DecisionDraft draft = new DecisionDraft(state);
     private long now, requests;

@@ -12,6 +12,8 @@ import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ClientKeyRecord;
 import dev.cairn.proto.ClientRow;
+import dev.cairn.proto.ContentsAnswer;
+import dev.cairn.proto.ContentsCame;
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.Farewell;
 import dev.cairn.proto.FileLock;
@@ -24,6 +26,7 @@ import dev.cairn.proto.LockMode;
 import dev.cairn.proto.LockName;
 import dev.cairn.proto.ManageClients;
 import dev.cairn.proto.Park;
+import dev.cairn.proto.RaiseFormat;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.RenewLease;
 import dev.cairn.proto.ServerEvent;
@@ -31,9 +34,12 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.ServerSnapshot;
+import dev.cairn.proto.StandIn;
+import dev.cairn.proto.StandInLent;
 import dev.cairn.proto.TakeWaits;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.proto.VolumeHistory;
+import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.history.NewHistory;
 import dev.cairn.quorum.server.decision.Decision;
 import dev.cairn.quorum.server.decision.ServerSettings;
@@ -221,6 +227,51 @@ class ReaderDeskTest {
         assertEvictedUntil(() -> replies.containsKey(wanted));
     }
 
+    /// The reader gives each lock up just in time, and mounts again whenever it is let in.
+    @Test
+    void a_reader_that_repeats_its_waits_gets_a_tenth_of_the_time() {
+        var blocked = Duration.ZERO;
+        long rid = READER;
+        for (long ino = 1; nowNanos < Duration.ofMinutes(20).toNanos(); ino++) {
+            if (!state.mounts().containsKey(rid)) {
+                running.remove(rid);
+                long next = ++rid;
+                assertThat(register(next)).isNull();
+                assertThat(clients().getFirst().getSuspendedSeconds()).isBetween(60, 130);
+                pass(Duration.ofMinutes(3), () -> register(next) != null);
+            }
+            lockFile(rid, ino, LockFile.Kind.TRY);
+            long wanted = lockFile(WRITER, ino, LockFile.Kind.WAIT);
+            blocked = blocked.plus(pass(Duration.ofSeconds(25), () -> replies.containsKey(wanted)));
+            lockFile(rid, ino, LockFile.Kind.UNLOCK);
+            blocked = blocked.plus(pass(Duration.ofSeconds(25), () -> replies.containsKey(wanted)));
+        }
+        assertThat(blocked).isBetween(Duration.ofMinutes(1), Duration.ofMinutes(3));
+    }
+
+    @Test
+    void a_reader_that_is_always_in_the_way_for_a_moment_stays() {
+        for (long ino = 1; nowNanos < Duration.ofMinutes(2).toNanos(); ino++) {
+            lockFile(READER, ino, LockFile.Kind.TRY);
+            lockFile(WRITER, ino, LockFile.Kind.WAIT);
+            pass(ServerSettings.DEFAULT.tick(), () -> false);
+            lockFile(READER, ino, LockFile.Kind.UNLOCK);
+        }
+        assertThat(clients().getFirst().getEvictions()).isZero();
+    }
+
+    @Test
+    void a_reader_that_names_an_old_version_holds_no_format_back_and_is_shut_out() {
+        long old = READER + 1;
+        running.add(old);
+        ask(old, ServerRequest.newBuilder().setRegisterMount(mount(old).setFormatMax(Formats.V4)));
+        assertThat(state.mounts()).containsKey(old);
+        var raise = ServerRequest.newBuilder().setRaiseFormat(RaiseFormat.newBuilder().setFormat(Formats.V5));
+        assertThat(ask(OPERATOR, raise).getFormatRaised().getFormat()).isEqualTo(Formats.V5);
+        pass(Duration.ofSeconds(15), () -> false);
+        assertThat(state.mounts()).containsOnlyKeys(WRITER, READER);
+    }
+
     @Test
     void a_reader_whose_file_lock_a_writer_waits_for_is_evicted() {
         lockFile(READER, 5, LockFile.Kind.TRY);
@@ -322,10 +373,38 @@ class ReaderDeskTest {
     void recalls_of_a_reader_that_never_end_keep_no_writer_from_an_agent() {
         var take = ServerRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(7).setMore(1000));
         LongStream.range(0, 200).forEach(ino -> awaitContents(READER, ino));
-        assertThat(ask(WRITER, take).getWaitsTaken().getWaitsCount()).isEqualTo(ArchiveDesk.HELD_WITH_KEY_MAX);
+        assertThat(ask(WRITER, take).getWaitsTaken().getWaitsCount()).isEqualTo(ArchiveDesk.HELD_OF_KEY_MAX);
         awaitContents(WRITER, 0);
         awaitContents(WRITER, 1000);
         assertThat(ask(WRITER, take).getWaitsTaken().getWaitsList()).map(wait -> wait.getRange().getIno()).containsExactly(0L, 1000L);
+    }
+
+    @Test
+    void the_age_that_a_reader_claims_for_a_recall_warns_nobody_else() {
+        var wait = ContentsWait.newBuilder().setRange(BlockRange.newBuilder().setCount(1)).setWaitedMillis(3_600_000);
+        var request = ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWait(wait));
+        send(READER, request);
+        send(READER, request);
+        assertThat(core.archive(nowNanos).waits()).isOne();
+        assertThat(core.archive(nowNanos).longestWaitWithSecret()).isZero();
+    }
+
+    @Test
+    void a_writer_that_lends_no_stand_in_is_passed_over() {
+        register(WRITER + 1);
+        var wait = AwaitContents.newBuilder().setWaiter(3).setSnapshotNr(1)
+                .setWait(ContentsWait.newBuilder().setRange(BlockRange.newBuilder().setIno(7).setCount(1)));
+        long asked = send(READER, ServerRequest.newBuilder().setAwaitContents(wait));
+        requestNr--;
+        send(READER, ServerRequest.newBuilder().setAwaitContents(wait));
+        var orders = pushed.stream().filter(ServerMessage::hasLendStandIn).toList();
+        assertThat(orders).map(ServerMessage::getRid).containsExactly(WRITER, WRITER + 1);
+        assertThat(ask(WRITER, ServerRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(7).setMore(1)))).isNull();
+
+        var answer = ContentsAnswer.newBuilder().setStandIn(StandIn.newBuilder().setIno(8)).build();
+        send(WRITER + 1, ServerRequest.newBuilder().setContentsCame(ContentsCame.newBuilder()
+                .setLent(StandInLent.newBuilder().setOrder(orders.getLast().getLendStandIn()).setAnswer(answer))));
+        assertThat(replies.get(asked).getContents()).isEqualTo(answer);
     }
 
     // ---- keys
@@ -352,12 +431,20 @@ class ReaderDeskTest {
     }
 
     @Test
+    void a_repair_keeps_the_valid_keys() {
+        add("render8", 5L << 32);
+        manage(ManageClients.newBuilder().setRevoke("render7"));
+        assertThat(NewHistory.now(VolumeHistory.Cause.REPAIR, "a").begin(state, state).clientKeys().names()).containsExactly("render8");
+    }
+
+    @Test
     void no_earlier_state_and_no_older_server_brings_a_revoked_key_back() {
         var before = ServerState.restore(state.snapshot());
         journal.clear();
         manage(ManageClients.newBuilder().setRevoke("render7"));
         var recovered = NewHistory.now(VolumeHistory.Cause.RECOVERY, "a").begin(before, before);
         assertThat(recovered.clientKeys().all()).isEmpty();
+        assertThat(HistoryRule.of(recovered).journal().getHadClientKeys()).isTrue();
         // An older server knows neither field, and builds its snapshot anew.
         var older = ServerState.restore(before.snapshot().toBuilder().clearClientKeys().build());
         journal.forEach(event -> older.apply(event.toBuilder().clearClientKeys().build()));
