@@ -13,7 +13,6 @@ import dev.cairn.it.OwnedCluster.Machine;
 import dev.cairn.it.posix.Posix;
 import dev.cairn.link.DeviceService;
 import dev.cairn.link.Keyring;
-import dev.cairn.link.LinkRefusedException;
 import dev.cairn.link.RandomMessages;
 import dev.cairn.link.ReaderFilter;
 import dev.cairn.link.RemoteDisk;
@@ -36,7 +35,6 @@ import java.lang.foreign.Arena;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -45,7 +43,6 @@ import java.util.Random;
 import java.util.SplittableRandom;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Collectors;
 import java.util.zip.CRC32C;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -90,11 +87,12 @@ class ClientKeysTest {
         Files.write(a.mount.resolve("large"), contents);
         a.awaitSurvivesOneMachine();
         reader = cluster.machine("d");
-        Files.createDirectories(reader.mount);
-        keyFile = reader.home.resolve("key");
+        // Other nodes keep the volume's secret under this name.
+        reader.state.create();
+        keyFile = reader.state.dir().resolve("secret");
         addKey("render7", keyFile);
-        Scratch.refused(mountReader("rw"), "is a read-only key", "add the option ro");
-        mountReader("ro").orFail();
+        Scratch.refused(Readers.mount(reader, "rw", keyFile, machines), "is a read-only key", "add the option ro");
+        Readers.mount(reader, "ro", keyFile, machines).orFail();
     }
 
     @AfterAll
@@ -105,14 +103,7 @@ class ClientKeysTest {
     }
 
     private ClientKey addKey(String name, Path file) throws IOException {
-        Files.writeString(file, a.cairn("client", "add", "--read-only", name, a.mount).orFail().out());
-        Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-------"));
-        return ClientKey.read(file).orElseThrow();
-    }
-
-    private TestVolume.Ran mountReader(String access) {
-        return reader.cairn("mount", "-o", "%s,secret=%s,state=%s".formatted(access, keyFile, reader.state.dir()),
-                machines.stream().map(machine -> machine.listen).collect(Collectors.joining(",", "", ":/")), reader.mount);
+        return Readers.addKey(a, name, file);
     }
 
     private void assertSeesAChangeAtOnce() throws IOException {
@@ -157,12 +148,12 @@ class ClientKeysTest {
     void a_writer_deletes_the_file_that_a_reader_has_closed_last() throws IOException {
         var file = Files.write(a.mount.resolve("doomed"), contents);
         a.cairn("sync", a.mount).orFail();
-        long files = a.cairn("walk-inodes", "meta_seq", 0, -1, a.mount).orFail().out().lines().count();
+        long files = inodes();
         try (var open = Files.newInputStream(reader.mount.resolve("doomed"))) {
             Files.delete(file);
             assertThat(open.readAllBytes()).isEqualTo(contents);
         }
-        Scratch.await(WITHIN, "the deletion", () -> a.cairn("walk-inodes", "meta_seq", 0, -1, a.mount).out().lines().count() < files);
+        Scratch.await(WITHIN, "the deletion", () -> inodes() < files);
     }
 
     @Test
@@ -178,8 +169,12 @@ class ClientKeysTest {
         assertSeesAChangeAtOnce();
     }
 
+    private long inodes() {
+        return a.cairn("walk-inodes", "meta_seq", 0, -1, a.mount).orFail().out().lines().count();
+    }
+
     @Test
-    @Order(4)
+    @Order(5)
     void a_reader_restarts_with_its_mount_and_survives_a_failover() throws IOException {
         try (var open = Files.newInputStream(reader.mount.resolve("large"))) {
             reader.cairn("restart", reader.mount).orFail();
@@ -192,7 +187,7 @@ class ClientKeysTest {
     }
 
     @Test
-    @Order(5)
+    @Order(6)
     void a_revoked_key_ends_on_open_links_and_at_a_slot_that_was_away() throws IOException {
         var away = machines.getFirst();
         if (away.state.nodeAlive()) {
@@ -205,24 +200,18 @@ class ClientKeysTest {
             assertThat(link.ended()).succeedsWithin(10, TimeUnit.SECONDS);
         }
         away.up().orFail();
-        for (var machine : machines) {
-            try (var probe = new LinkProbe(machine, key)) {
-                assertThatThrownBy(probe::link).hasCauseInstanceOf(LinkRefusedException.class).hasMessageContaining("it was revoked");
-            }
-        }
+        machines.forEach(machine -> Readers.assertRefused(machine, key, "it was revoked"));
         Scratch.await(WITHIN, "the reader's remedy", () -> reader.status().contains("write a new key to " + keyFile));
         addKey("render7", keyFile);
         assertSeesAChangeAtOnce();
     }
 
     @Test
-    @Order(6)
+    @Order(7)
     void a_new_secret_waits_for_no_reader_and_ends_its_key() throws IOException {
         var key = ClientKey.read(keyFile).orElseThrow();
         assertThat(a.cairn("secret", "--new", a.mount).orFail().out()).contains("need new ones: render7");
-        try (var probe = new LinkProbe(a, key)) {
-            assertThatThrownBy(probe::link).hasCauseInstanceOf(LinkRefusedException.class);
-        }
+        Readers.assertRefused(a, key, "the volume's secret has changed");
         assertThat(a.cairn("client", "list", a.mount).orFail().out()).contains("no client keys");
         addKey("render7", keyFile);
         assertSeesAChangeAtOnce();
@@ -232,7 +221,7 @@ class ClientKeysTest {
     // ---- a client that is no mount
 
     @Test
-    @Order(7)
+    @Order(8)
     void no_message_and_no_disk_call_of_a_reader_changes_anything() throws IOException {
         var key = addKey("probe", reader.home.resolve("probe.key"));
         a.awaitSurvivesOneMachine();
@@ -256,6 +245,25 @@ class ClientKeysTest {
         assertThat(a.state.secret()).isEqualTo(secret);
         assertThat(a.status()).doesNotContain("device-error", "device-recovered", "server-restarting");
         assertThat(reader.mount.resolve("large")).hasBinaryContent(contents);
+    }
+
+    @Test
+    @Order(9)
+    void a_recovery_names_the_keys_that_it_ends_and_stops_the_former_history() throws IOException {
+        var key = ClientKey.read(keyFile).orElseThrow();
+        for (var machine : machines) {
+            machine.kill();
+        }
+        assertThat(a.cairn("recover", "--accept-loss", "--state", a.state.dir()).orFail().err())
+                .contains("these client keys have ended: probe, render7", "client add --read-only NAME");
+        a.up().orFail();
+        Readers.assertRefused(a, key, "the volume was recovered");
+        // This machine believes the answer only because the recovered one has signed it with the former secret.
+        var former = machines.getFirst();
+        assertThat(former.up().err()).contains("superseded");
+
+        addKey("render7", keyFile);
+        assertThat(TestVolume.shell("ls '%s'".formatted(reader.mount)).orFail().out()).contains("large");
     }
 
     private static ServerSnapshot state(LinkProbe operator) throws IOException {

@@ -1,0 +1,156 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import dev.cairn.it.OwnedCluster.Machine;
+import dev.cairn.it.posix.Posix;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/// A reader of other volumes than the cluster of [ClientKeysTest].
+@Tag("slow")
+@Tag("split")
+class ClientKeyLayoutsTest {
+    private static final Duration WITHIN = Duration.ofMinutes(2);
+
+    private final byte[] contents = new byte[8 << 20];
+    private OwnedCluster cluster;
+    private Machine a;
+    private Machine reader;
+    private Path keyFile;
+
+    @BeforeEach
+    void start() throws IOException {
+        assumeTrue(Posix.isRoot() && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
+        cluster = new OwnedCluster();
+        a = cluster.machine("a");
+        reader = cluster.machine("d");
+        keyFile = reader.home.resolve("key");
+        new Random(1).nextBytes(contents);
+    }
+
+    @AfterEach
+    void stop() throws IOException {
+        if (cluster != null) {
+            cluster.close();
+        }
+    }
+
+    private void mountReader(List<Machine> slots) throws IOException {
+        Files.write(a.mount.resolve("large"), contents);
+        Readers.addKey(a, "render7", keyFile);
+        Readers.mount(reader, "ro", keyFile, slots).orFail();
+    }
+
+    /// In a process, which has a time limit.
+    private void assertReaderWorks() throws IOException {
+        var text = UUID.randomUUID().toString();
+        Files.writeString(a.mount.resolve("note"), text);
+        var read = reader.home.resolve("read");
+        assertThat(TestVolume.shell("cd '%s'; dd if=large of='%s' iflag=direct bs=1M; cat note".formatted(reader.mount, read)).orFail()
+                .out()).isEqualTo(text);
+        assertThat(read).hasBinaryContent(contents);
+    }
+
+    private String keys() {
+        return a.cairn("client", "list", a.mount).orFail().out();
+    }
+
+    @Test
+    void a_reader_decodes_parity_without_two_disks() throws IOException {
+        a.foundWithParity(128 << 20);
+        mountReader(List.of(a));
+        assertReaderWorks();
+        a.cairn("sync", a.mount).orFail();
+        for (var disk : List.of("disk1", "disk2")) {
+            Files.write(a.home.resolve(disk), new byte[0]);
+        }
+        assertReaderWorks();
+        Scratch.await(WITHIN, "two dead disks", () -> a.status().contains("device-out"));
+        assertReaderWorks();
+        assertThat(keys()).doesNotContain("evictions");
+    }
+
+    @Test
+    void on_a_san_a_recovery_that_loses_nothing_keeps_the_valid_keys() throws IOException {
+        var slots = List.of(a, cluster.machine("b"), cluster.machine("c"));
+        var meta = cluster.scratch.file("meta", 1 << 30);
+        var data = cluster.scratch.file("data", 1 << 30);
+        var mkfs = new ArrayList<Object>(List.of("mkfs", meta, data));
+        slots.forEach(slot -> mkfs.addAll(List.of("-Q", slots.indexOf(slot) + "," + slot.listen.replace(':', ','))));
+        a.cairn(mkfs.toArray()).orFail();
+        mountSlots(slots, meta, data);
+        mountReader(slots);
+        assertReaderWorks();
+        var revoked = Readers.addKey(a, "doomed", reader.home.resolve("doomed"));
+        a.cairn("sync", a.mount).orFail();
+        a.cairn("client", "revoke", "doomed", a.mount).orFail();
+        for (var slot : slots) {
+            slot.loseState();
+        }
+
+        assertThat(a.cairn("recover", "--state", a.state.dir(), meta, data).orFail().err()).doesNotContain("client keys");
+        mountSlots(slots, meta, data);
+        assertThat(keys()).contains("render7").doesNotContain("doomed");
+        Readers.assertRefused(a, revoked, "it was revoked");
+        assertReaderWorks();
+    }
+
+    /// Each waits for a majority.
+    private static void mountSlots(List<Machine> slots, Path meta, Path data) throws IOException {
+        var mounting = new ArrayList<CompletableFuture<TestVolume.Ran>>();
+        for (var slot : slots) {
+            Files.createDirectories(slot.mount);
+            var options = "quorum_slot_nr=%d,metadev_path=%s,state=%s".formatted(slots.indexOf(slot), meta, slot.state.dir());
+            mounting.add(CompletableFuture.supplyAsync(() -> slot.cairn("mount", "-o", options, data, slot.mount),
+                    work -> Thread.ofPlatform().start(work)));
+        }
+        mounting.forEach(mount -> mount.join().orFail());
+    }
+
+    @Test
+    void version_0_7_admits_no_key_and_brings_no_revoked_one_back() throws IOException {
+        var old = Release.V0_7.launcher().toString();
+        a.found("--device", a.disk("disk", 256 << 20));
+        mountReader(List.of(a));
+        var revoked = Readers.addKey(a, "doomed", reader.home.resolve("doomed"));
+        // After this restart the journal's snapshot has the key, and only an event has its revocation.
+        a.cairn("down", a.mount).orFail();
+        a.up().orFail();
+        a.cairn("client", "revoke", "doomed", a.mount).orFail();
+        a.kill();
+
+        TestVolume.run(WITHIN, TestVolume.SHORT_LIVED, old, "up", "--state", a.state.dir().toString(), a.mount.toString()).orFail();
+        Files.writeString(a.mount.resolve("note"), "by 0.7");
+        Readers.assertRefused(a, revoked, "");
+        Scratch.await(WITHIN, "the reader's refusal", () -> reader.status().contains("secret-refused"));
+        a.cairn("down", a.mount).orFail();
+
+        a.up().orFail();
+        Readers.assertRefused(a, revoked, "it was revoked");
+        assertThat(keys()).doesNotContain("doomed");
+        // Whether the other key is left depends on when the older server has written its snapshots.
+        if (!keys().contains("render7")) {
+            Readers.addKey(a, "render7", keyFile);
+        }
+        assertReaderWorks();
+
+        var b = cluster.machine("b");
+        TestVolume.run(WITHIN, TestVolume.SHORT_LIVED, old, "up", "--state", b.state.dir().toString(), "--join", a.invite(), "--listen",
+                b.listen, "--device", b.disk("disk", 256 << 20).toString(), b.mount.toString()).orFail();
+        Scratch.refused(a.cairn("client", "add", "--read-only", "another", a.mount), "runs Cairn 0.7", "upgrade it");
+        Readers.assertRefused(b, revoked, "");
+    }
+}
