@@ -92,7 +92,7 @@ final class RecallFiles {
     private Source create(StandIns.Contents contents, long first, boolean staysOffline) {
         var window = staysOffline ? new Window(0, window(client, first, WINDOWS_IN_FREE_SPACE).endBlock()) : Window.WHOLE;
         var now = Time.now();
-        long ino = client.run("snapshot", Hold.ALLOCATE, null, tx -> StandIns.create(tx, contents, window, now));
+        long ino = client.run("snapshot", Hold.ALLOCATE, null, tx -> StandIns.create(tx, contents, Window.WHOLE, now));
         return new Source(ino, contents.version(), window);
     }
 
