@@ -19,6 +19,10 @@ class CrashTest {
     private static final Duration LIMIT = Duration.ofMinutes(1);
     private static final Pattern COMMIT = Pattern.compile("last known commit was at (\\S+Z)");
 
+    private static String events(TestVolume volume) {
+        return TestVolume.cairn("status", "--events", "--state", volume.state.toString()).out();
+    }
+
     private static TestVolume.Ran status(TestVolume volume) {
         return TestVolume.cairn("status", "--state", volume.state.toString());
     }
@@ -65,8 +69,13 @@ class CrashTest {
             assertThat(status(volume).orFail().out()).doesNotContain("crash");
             volume.down();
             assertThat(status(volume).out()).doesNotContain("crash");
+            assertThat(events(volume)).contains("crashed at about", "this node stopped");
             volume.up();
             assertThat(status(volume).orFail().out()).doesNotContain("crash");
+            assertThat(TestVolume.cairn("status", "--json", "--state", volume.state.toString()).out()).doesNotContain("crashed");
+            assertThat(events(volume)).contains("this node ended for a restart", "crashed at about", "this node stopped");
+            assertThat(TestVolume.shell("script -qec \"'%s' status --state '%s'\" /dev/null".formatted(TestVolume.launcher(), volume.state))
+                    .orFail().out()).as("on a terminal").contains("this node stopped");
         }
     }
 

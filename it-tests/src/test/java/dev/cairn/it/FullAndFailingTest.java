@@ -86,7 +86,7 @@ class FullAndFailingTest {
         Files.createDirectory(mount.resolve("dir"));
         sync().orFail();
         assertThat(status().code()).isEqualTo(1);
-        assertThat(status().out()).contains("device-error", data.toString(), "no space left");
+        assertThat(status().out()).containsSubsequence("device-error", data.toString()).contains("no space left");
         assertThat(Scratch.complaints(state.resolve("node.log"))).isNotEmpty().allMatch(line -> line.contains("no space left") && line.contains("block "));
         // What is deleted goes back to the disk.
         Files.delete(mount.resolve("big"));
@@ -104,7 +104,7 @@ class FullAndFailingTest {
         assertThat(TestVolume.shell("cat '%s'/again > /dev/null".formatted(mount)).err()).contains("Input/output error");
         Files.createDirectory(mount.resolve("another"));
         sync().orFail();
-        assertThat(status().out()).contains("device-error", data.toString(), "device ends at");
+        assertThat(status().out()).containsSubsequence("device-error", data.toString()).contains("device ends at");
         TestVolume.cairn("umount", mount.toString()).orFail();
         Scratch.refused(TestVolume.cairn("mount", "-o", "quorum_slot_nr=0,metadev_path=" + meta + ",state=" + state, data.toString(), mount.toString()),
                 data.toString(), "cut short");

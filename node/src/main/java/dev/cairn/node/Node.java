@@ -17,6 +17,7 @@ import dev.cairn.node.host.HostMonitor;
 import dev.cairn.node.host.Rebinder;
 import dev.cairn.node.layout.RescueDevices;
 import dev.cairn.node.notify.ConditionLog;
+import dev.cairn.node.notify.EventLog;
 import dev.cairn.node.notify.Notifier;
 import dev.cairn.node.notify.RecentLosses;
 import dev.cairn.node.restart.Handover;
@@ -28,6 +29,7 @@ import dev.cairn.node.stopped.Format1Conversion;
 import dev.cairn.node.systemd.TierAgents;
 import dev.cairn.node.volume.LocalMount;
 import dev.cairn.node.volume.LocalVolume;
+import dev.cairn.proto.ClusterEvent;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
@@ -72,12 +74,14 @@ final class Node implements ManagedNode, AutoCloseable {
     private final Optional<Notifier> notifier;
     private final ConditionLog conditionLog = new ConditionLog();
     private final Worker logger = new Worker("condition-log", Duration.ofSeconds(1), this::recordConditions);
+    private final EventLog events;
     private final RecentLosses losses;
     private final CrashWatch crashes;
     /// A restart has it alone. Unmounts share it, so that a lazy one can overtake one that waits.
     private final ReentrantReadWriteLock unmounting = new ReentrantReadWriteLock();
     final PrometheusMeterRegistry meters = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
-    final HistoryRecorder history = new HistoryRecorder(this::status, meters);
+    final HistoryRecorder history = new HistoryRecorder(this::status, () -> volume().summaries.all(),
+            () -> Optional.ofNullable(this.cluster).flatMap(ClusterWatch::copies).map(CopiesView::report), meters);
     private final long startedNanos = System.nanoTime();
     private final CompletableFuture<Integer> end = new CompletableFuture<>();
     private volatile Path wanted;     // where the volume should be mounted, or null; written under this lock
@@ -102,6 +106,7 @@ final class Node implements ManagedNode, AutoCloseable {
         agents = new TierAgents(state);
         notifier = Notifier.of(config);
         losses = new RecentLosses(state);
+        events = new EventLog(state);
         host = new HostMonitor(state, () -> Optional.ofNullable(wanted), () -> volume == null ? List.of() : volume.devices().paths());
     }
 
@@ -113,6 +118,7 @@ final class Node implements ManagedNode, AutoCloseable {
         var node = new Node(config, state, mountPoints, handover, crashes);
         try {
             node.http = node.startHttp();
+            node.events.addOwn("", "this node started, with version " + Formats.programVersion());
             node.host.start();
             node.logger.start();
             node.notifier.ifPresent(notifier -> notifier.start(() -> node.cluster == null ? node.status().report() : node.cluster.glance().build(),
@@ -145,6 +151,7 @@ final class Node implements ManagedNode, AutoCloseable {
             return node;
         } catch (IOException | RuntimeException | Error e) {
             try {
+                node.events.close("critical", Redaction.withDetails("this node could not start", String.valueOf(e.getMessage())));
                 node.close();
             } catch (IOException | RuntimeException second) {
                 e.addSuppressed(second);
@@ -378,13 +385,17 @@ final class Node implements ManagedNode, AutoCloseable {
                 .orElseGet(() -> status().report().getConditionsList());
         // The summary may be older than the server's return.
         var names = conditions.stream().map(found -> found.getName()).toList();
-        conditionLog.observe(conditions, Optional.ofNullable(cluster).flatMap(ClusterWatch::copies)
-                .filter(copies -> copies.conditions().stream().allMatch(found -> names.contains(found.name().text()))).isPresent());
+        var known = Optional.ofNullable(cluster).flatMap(ClusterWatch::copies)
+                .filter(copies -> copies.conditions().stream().allMatch(found -> names.contains(found.name().text())));
+        conditionLog.observe(conditions, known.isPresent());
+        Optional.ofNullable(volume).map(open -> open.summaries).ifPresent(summaries ->
+                events.observe(summaries.nodeId(), summaries.all(), known.map(CopiesView::report), System.nanoTime(), Instant.now()));
         losses.observe(conditions, Instant.now());
     }
 
     private void addToSummary(NodeSummary.Builder summary) {
         summary.addAllUnchecked(host.unchecked());
+        history.addTo(summary);
         notifier.map(Notifier::published).ifPresent(summary::setNotifier);
         // This start may fail too, so the others must not call the last failure resolved yet.
         if (!hasStarted && summary.hasNotifier()) summary.getNotifierBuilder().removeTold(Condition.Name.NOT_RUNNING.text());
@@ -426,6 +437,11 @@ final class Node implements ManagedNode, AutoCloseable {
     public NodeReport report() {
         var watching = cluster;
         return watching == null ? status().report() : watching.look().build();
+    }
+
+    @Override
+    public List<ClusterEvent> events() {
+        return events.events();
     }
 
     @Override
@@ -478,6 +494,7 @@ final class Node implements ManagedNode, AutoCloseable {
                 open.close(handover.isOrdered());
             }
         } finally {
+            events.close("", handover.isOrdered() ? "this node ended for a restart" : "this node stopped");
             state.withdraw();
             if (http != null) http.close();
         }

@@ -7,6 +7,7 @@ import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.ScrubReport;
@@ -33,6 +34,12 @@ class RedactionTest {
         var named = damage.clone().setPath("secret").setPathBase64(ByteString.copyFromUtf8("secret"));
         assertThat(Redaction.of(ScrubReport.newBuilder().addDamage(named).build()))
                 .isEqualTo(ScrubReport.newBuilder().addDamage(damage).build());
+    }
+
+    @Test
+    void a_device_keeps_its_path_for_the_page() {
+        var device = ClusterDevice.newBuilder().setNr(3).setPath("/dev/sdb").build();
+        assertThat(Redaction.of(device)).isEqualTo(device);
     }
 
     @Test

@@ -3,6 +3,7 @@ package dev.cairn.text;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import dev.cairn.proto.AgentReport;
+import dev.cairn.proto.ClusterDevice;
 import java.util.List;
 import java.util.Set;
 
@@ -12,7 +13,7 @@ import java.util.Set;
 /// Whoever adds to a report keeps one of two rules. A path stands in a field that is named `path` or `path_base64`, at any depth. Or
 /// a text names the file by its inode number and gets the path from [#withDetails].
 ///
-/// The node's own directories stay. Scripts rely on them, and the mount table shows them to every user anyway.
+/// The paths of the nodes' own directories and devices stay. Scripts and the page rely on them, and they name no file of the volume.
 public final class Redaction {
     private static final String DETAILS = "; details: ";
     private static final Set<String> PATH_FIELDS = Set.of("path", "path_base64");
@@ -28,7 +29,7 @@ public final class Redaction {
     public static Message of(Message report) {
         var redacted = report.toBuilder();
         report.getAllFields().forEach((field, value) -> {
-            if (PATH_FIELDS.contains(field.getName())) {
+            if (PATH_FIELDS.contains(field.getName()) && !(report instanceof ClusterDevice)) {
                 redacted.clearField(field);
             } else if (field.equals(AGENT_TROUBLE)) {
                 redacted.setField(field, "the agent reports a problem");

@@ -46,7 +46,7 @@ import org.slf4j.LoggerFactory;
 ///
 ///     GET  /          a page that draws the last hour, for people
 ///     GET  /metrics   Prometheus' text format
-///     GET  /status    everything that the node knows about itself, as JSON (`NodeReport` in admin.proto)
+///     GET  /status    [?events=true] everything that the node knows about itself, as JSON (`NodeReport` in admin.proto)
 ///     GET  /health    the same; 503 instead of 200 while something critical is wrong
 ///     GET  /ready     the same; 503 instead of 200 until every configured mount serves and the server answers
 ///     GET  /history   [?since=MILLIS] the samples that the page draws, as JSON
@@ -171,7 +171,8 @@ public final class AdminHttp implements AutoCloseable {
         return switch (exchange.getRequestMethod()) {
             case "GET", "HEAD" -> switch (path) {
                 case "/metrics" -> new Answer(200, TEXT, node.meters().scrape());
-                case "/status" -> report(exchange, 200, node.report());
+                case "/status" -> report(exchange, 200,
+                        node.report().toBuilder().addAllEvents(flag(query(exchange), "events") ? node.events() : List.of()).build());
                 case "/health" -> status(exchange, NodeStatus::healthy);
                 case "/ready" -> {
                     node.awaitStart(Duration.ofMillis(Math.min(millis(query(exchange), "within"), HttpGuard.WAIT_MAX.toMillis())));

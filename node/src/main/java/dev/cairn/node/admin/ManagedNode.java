@@ -4,11 +4,13 @@ import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.HistoryRecorder;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.node.volume.LocalVolume;
+import dev.cairn.proto.ClusterEvent;
 import dev.cairn.proto.NodeReport;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.NullMarked;
 
@@ -36,6 +38,8 @@ public interface ManagedNode {
     void awaitStart(Duration within);
 
     NodeReport report();
+
+    List<ClusterEvent> events();
 
     CopyOrders copyOrders();
 

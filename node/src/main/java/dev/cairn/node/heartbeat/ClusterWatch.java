@@ -6,6 +6,7 @@ import dev.cairn.node.cluster.ClusterView;
 import dev.cairn.node.cluster.ClusterView.ServerAnswer;
 import dev.cairn.node.cluster.CopiesView;
 import dev.cairn.node.cluster.LastScrub;
+import dev.cairn.node.cluster.Outages;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.member.RemoteDisks;
@@ -109,7 +110,8 @@ public final class ClusterWatch implements AutoCloseable {
         this.advice = advice;
         departure = new Departure(volume, health);
         howToStart = new StateDirectory(volume.config.state()).howToStartService()
-                .orElse("'cairn up --state STATE DIR' starts slot " + volume.config.slot().orElse(0));
+                .orElse("'cairn up --state STATE DIR' starts "
+                        + (volume.config.slot().isPresent() ? "slot " + volume.config.slot().getAsInt() : "its node"));
         summaries = volume.summaries;
         lastScrub = new LastScrub(volume.config.state().resolve("last-scrub-" + volume.devices().label().fsidText() + ".json"), disk);
         scrubs = new AutomaticScrubs(volume, summaries, lastScrub);
@@ -304,6 +306,7 @@ public final class ClusterWatch implements AutoCloseable {
         copies().filter(_ -> cluster.getServerAnswers()).map(CopiesView::report).map(this::describe)
                 .ifPresent(found -> cluster.setCopies(found.toBuilder().setImprovement(advice.get().complete(found.getImprovement()))));
         addLastKnown(cluster, own);
+        Outages.addTo(cluster, own.getConditionsList(), view.summaries());
         return report.setCluster(cluster);
     }
 
@@ -326,9 +329,9 @@ public final class ClusterWatch implements AutoCloseable {
 
     private NodeSummary.Builder summary(NodeReport own) {
         var summary = NodeSummary.newBuilder().setVersion(own.getVersion()).addAllMounts(own.getMountsList())
-                .addAllConditions(own.getConditionsList());
+                .addAllConditions(own.getConditionsList()).setHowToStart(advice.get().complete(howToStart));
         if (volume.server().slots().isPresent()) {
-            summary.setSlot(own.getSlot()).addAllSlots(health.slots()).setHowToStart(advice.get().complete(howToStart));
+            summary.setSlot(own.getSlot()).addAllSlots(health.slots());
         }
         departure.addTo(summary);
         additions.accept(summary);

@@ -8,6 +8,7 @@ import dev.cairn.node.config.NotifyTarget;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
@@ -121,6 +122,9 @@ public final class Notifier implements AutoCloseable {
     private Notification message(List<Ledger.Change> changes, ClusterReport cluster) {
         var names = new TreeMap<String, List<String>>();
         var lines = new ArrayList<String>();
+        if (changes.stream().flatMap(change -> change.found().stream()).anyMatch(ClusterCondition::getConsequence)) {
+            lines.addAll(List.of("cause: " + cluster.getOutage().getWhat(), "  what to do first: " + cluster.getOutage().getAction(), ""));
+        }
         for (var change : changes) {
             var kind = change.kind().name().toLowerCase(Locale.ROOT);
             names.computeIfAbsent(kind, _ -> new ArrayList<>()).add(change.name());

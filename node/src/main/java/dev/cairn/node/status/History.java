@@ -5,7 +5,7 @@ import java.util.ArrayDeque;
 import java.util.Arrays;
 import java.util.List;
 
-/// The last hour of a node in numbers, for its page: a sample every few seconds, the oldest forgotten, about 100 KiB in all.
+/// The last hour of a node in numbers, for its page: a sample every few seconds, the oldest forgotten, about 200 KiB in all.
 /// A sample is one number for each of [#COLUMNS]. Counters are as they stand: whoever draws them takes differences, and takes
 /// one that has fallen for one that began again.
 final class History {
@@ -13,7 +13,8 @@ final class History {
             "metadata_total", "metadata_used", "metadata_free", "metadata_reserved", "metadata_held",
             "data_total", "data_used", "data_free", "data_reserved", "data_held",
             "inodes", "mounts", "commits", "commit_micros", "requests", "request_micros", "waiting", "merge_debt", "enospc",
-            "online", "offline", "contents_waits", "copied", "released", "staged");
+            "online", "offline", "contents_waits", "copied", "released", "staged",
+            "read_bytes", "written_bytes", "volume_read_bytes", "volume_written_bytes", "repair_bytes_left", "scrub_bytes_left");
 
     private final int samplesMax;
     private final int intervalSeconds;

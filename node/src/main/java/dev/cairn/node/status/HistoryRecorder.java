@@ -1,6 +1,8 @@
 package dev.cairn.node.status;
 
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.HistoryReport;
+import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.Space;
 import dev.cairn.util.Worker;
 import io.micrometer.core.instrument.Counter;
@@ -9,20 +11,29 @@ import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
 /// Takes a sample of the node every few seconds into its [History].
 public final class HistoryRecorder implements AutoCloseable {
     private static final Duration INTERVAL = Duration.ofSeconds(5), KEPT = Duration.ofHours(1);
+    private static final String READ = "cairn_fuse_read_bytes", WRITTEN = "cairn_fuse_written_bytes";
 
     private final Supplier<NodeStatus> status;
+    private final Supplier<List<NodeSummary>> nodes;
+    private final Supplier<Optional<CopiesReport>> copies;
+    private final VolumeActivity activity = new VolumeActivity();
     private final MeterRegistry meters;
     private final History history = new History((int) (KEPT.toSeconds() / INTERVAL.toSeconds()), (int) INTERVAL.toSeconds());
     private final Worker worker = new Worker("history", INTERVAL, this::sample);
 
-    public HistoryRecorder(Supplier<NodeStatus> status, MeterRegistry meters) {
+    public HistoryRecorder(Supplier<NodeStatus> status, Supplier<List<NodeSummary>> nodes, Supplier<Optional<CopiesReport>> copies,
+            MeterRegistry meters) {
         this.status = status;
+        this.nodes = nodes;
+        this.copies = copies;
         this.meters = meters;
     }
 
@@ -34,7 +45,13 @@ public final class HistoryRecorder implements AutoCloseable {
         return history.since(millis);
     }
 
+    /// The other nodes' pages draw these counters too.
+    public void addTo(NodeSummary.Builder summary) {
+        summary.setReadBytes(counters(READ)).setWrittenBytes(counters(WRITTEN));
+    }
+
     private void sample() {
+        activity.observe(nodes.get(), copies.get());
         var now = status.get();
         var space = now.report().getSpace();
         Space metadata = space.getMetadata(), data = space.getData();
@@ -44,9 +61,14 @@ public final class HistoryRecorder implements AutoCloseable {
                 space.getInodeCount(), now.servingMounts(),
                 count("cairn.commit"), micros("cairn.commit"), count("cairn_fuse_requests"), micros("cairn_fuse_requests"),
                 gauges("cairn.operation.waiting"), gauges("cairn.merge.debt"),
-                (long) meters.find("cairn.enospc").counters().stream().mapToDouble(Counter::count).sum(),
+                counters("cairn.enospc"),
                 gauges("cairn.files.blocks", "where", "online"), gauges("cairn.files.blocks", "where", "offline"), gauges("cairn.contents.waits"),
-                tier("copied"), tier("released"), tier("staged"));
+                tier("copied"), tier("released"), tier("staged"),
+                counters(READ), counters(WRITTEN), activity.readBytes, activity.writtenBytes, activity.repairBytesLeft, activity.scrubBytesLeft);
+    }
+
+    private long counters(String name) {
+        return (long) meters.find(name).counters().stream().mapToDouble(Counter::count).sum();
     }
 
     private long count(String timer) {

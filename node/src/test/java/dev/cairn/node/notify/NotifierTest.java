@@ -51,6 +51,10 @@ class NotifierTest {
     private List<String> subjectsAfterMinutesWith(String... conditions) throws IOException {
         var cluster = ClusterReport.newBuilder().setServerAnswers(true);
         Stream.of(conditions).forEach(name -> cluster.addConditionsBuilder().setName(name).setAction("mend it").addNodes("c"));
+        return subjectsAfterMinutesOf(cluster);
+    }
+
+    private List<String> subjectsAfterMinutesOf(ClusterReport.Builder cluster) throws IOException {
         for (int minute = 0; minute < 10; minute++) {
             nowNanos += Duration.ofMinutes(1).toNanos();
             var summaries = nodes.entrySet().stream()
@@ -65,13 +69,23 @@ class NotifierTest {
     void a_cluster_sends_each_message_once_while_its_sender_changes() throws IOException {
         start("a", "b", "c");
         assertThat(subjectsAfterMinutesWith("device-out")).hasSize(1);
-        assertThat(dir.resolve("body")).content().contains("what to do: mend it");
+        assertThat(dir.resolve("body")).content().contains("what to do: mend it").doesNotContain("cause: ");
         nodes.remove("a");
         start("b", "c");
         assertThat(subjectsAfterMinutesWith("device-out")).hasSize(1);
         assertThat(subjectsAfterMinutesWith()).hasSize(2);
         start("a");
         assertThat(subjectsAfterMinutesWith()).containsExactly("problem device-out", "resolved device-out");
+    }
+
+    @Test
+    void the_message_about_a_dead_machine_begins_with_its_start() throws IOException {
+        start("a");
+        var cluster = ClusterReport.newBuilder().setServerAnswers(true);
+        cluster.getOutageBuilder().setWhat("c does not answer").setAction("start it");
+        cluster.addConditionsBuilder().setName("slot-down").setConsequence(true);
+        assertThat(subjectsAfterMinutesOf(cluster)).containsExactly("problem slot-down");
+        assertThat(dir.resolve("body")).content().startsWith("cause: c does not answer\n  what to do first: start it\n");
     }
 
     @Test

@@ -153,7 +153,16 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
     }
 
     NodeStatus status() throws IOException {
-        return new NodeStatus(call("GET", "/status", ANSWER_WITHIN).read(NodeReport.newBuilder()).build());
+        return status("/status");
+    }
+
+    /// A node of Cairn 0.7 or earlier has none.
+    NodeStatus statusWithEvents() throws IOException {
+        return status("/status?events=true");
+    }
+
+    private NodeStatus status(String path) throws IOException {
+        return new NodeStatus(call("GET", path, ANSWER_WITHIN).read(NodeReport.newBuilder()).build());
     }
 
     /// Whether it can be used. Waits a while for one that is starting.

@@ -2,13 +2,16 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.Progress;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
 import dev.cairn.node.crash.Crash;
 import dev.cairn.node.member.HistoryFile;
+import dev.cairn.node.notify.EventLog;
 import dev.cairn.node.status.Condition;
+import dev.cairn.proto.ClusterEvent;
 import dev.cairn.proto.NodeReport;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -21,11 +24,14 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "status",
-        description = {"Shows the nodes on this machine and their clusters: slots, mounts, space, snapshots, scrubs, tiers, problems and remedies.", "",
+        description = {"Shows the nodes on this machine and their clusters: slots, devices, mounts, space, snapshots, scrubs, tiers, mirrors, events, problems and remedies.", "",
             "Exits with 0 when these nodes are well, 1 when something is wrong with one, 3 when no node runs."})
 final class StatusCommand extends StateCommand.Printing {
     @Option(names = "--check", description = "For cron: print nothing while the whole cluster is well, and exit with 1 on a warning too.")
     boolean check;
+
+    @Option(names = "--events", description = "List all recent events. Without it, only a terminal gets the last few.")
+    boolean allEvents;
 
     @Parameters(paramLabel = "DIR", arity = "0..1", description = "The mount point, instead of --state.")
     Path dir;
@@ -66,16 +72,20 @@ final class StatusCommand extends StateCommand.Printing {
             return;
         }
         try {
-            var status = new NodeClient(running).status();
+            var status = new NodeClient(running).statusWithEvents();
             if (check && status.report().getHealth().equals("ok") && status.report().getCluster().getHealth().matches("ok|")) return;
-            if (json) json(status.report());
-            else StatusText.of(status.report(), Instant.now()).stream().map(adviceFor(state)::complete).forEach(line -> print("%s", line));
+            if (json) json(allEvents ? status.report() : status.report().toBuilder().clearEvents().build());
+            else StatusText.of(status.report(), eventsShown(), Instant.now()).stream().map(adviceFor(state)::complete).forEach(line -> print("%s", line));
             failIf(check || !status.healthy() || status.has(Condition.Name.STARTING));
         } catch (IOException e) {
             problem(state, new Condition(Condition.Name.NOT_ANSWERING,
                     "the node with pid " + running.pid() + " does not answer at " + running.http() + " (" + e.getMessage() + ")",
                     state.isRestarting() ? NodeProcess.DURING_RESTART : Condition.Name.NOT_ANSWERING.action), Cairn.FAILED);
         }
+    }
+
+    private int eventsShown() {
+        return allEvents ? Integer.MAX_VALUE : Progress.personWatches() ? EventText.ON_TERMINAL_MAX : 0;
     }
 
     private Condition whyStopped(StateDirectory state) {
@@ -109,11 +119,14 @@ final class StatusCommand extends StateCommand.Printing {
 
     private void problem(StateDirectory state, Condition condition, int code) {
         var advice = adviceFor(state);
+        // The node may not answer because the disk of its state directory hangs, so its file is read only for somebody who looks.
+        var events = state.exists() && (json ? allEvents : eventsShown() > 0) ? new EventLog(state).events() : List.<ClusterEvent>of();
         if (json) {
-            json(advice.complete(condition.addTo(NodeReport.newBuilder().setState(state.dir().toString()))));
+            json(advice.complete(condition.addTo(NodeReport.newBuilder().setState(state.dir().toString()).addAllEvents(events))));
         } else {
             print("health     failed");
             print("state      %s", state.dir());
+            EventText.of(events, eventsShown(), Instant.now()).forEach(line -> print("%s", line));
             print("problem    %s: %s", condition.name().text(), advice.complete(condition.what()));
             print("           what to do: %s", advice.complete(condition.action()));
         }

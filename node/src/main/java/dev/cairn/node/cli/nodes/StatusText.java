@@ -6,9 +6,12 @@ import dev.cairn.node.cluster.ClusterView;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.node.status.ReturningText;
 import dev.cairn.proto.AgentReport;
+import dev.cairn.proto.ClusterCondition;
+import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.ClusterSlot;
+import dev.cairn.proto.MirrorSummary;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.Space;
@@ -17,6 +20,7 @@ import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.health.TierFinding;
 import dev.cairn.transaction.mount.MountStatus;
+import dev.cairn.trees.mirror.MirrorRules;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -39,11 +43,13 @@ final class StatusText {
         cluster = status.hasCluster() ? status.getCluster() : withoutSummaries(status);
     }
 
-    static List<String> of(NodeReport status, Instant now) {
+    /// @param eventsShown see [EventText]
+    static List<String> of(NodeReport status, int eventsShown, Instant now) {
         var text = new StatusText(status, now);
         text.addNode();
         if (text.cluster.hasCopies()) {
             CopiesText.summary(text.cluster.getCopies(), text::add);
+            text.cluster.getCopies().getDevicesList().forEach(device -> text.add("device", device(device)));
         }
         text.addSlots();
         text.addMounts();
@@ -53,8 +59,10 @@ final class StatusText {
             text.addSnapshots();
             text.addScrubs();
             text.addTiers();
+            text.cluster.getMirrorsList().forEach(mirror -> text.add("mirror", text.mirror(mirror)));
         }
         text.add("metrics", "http://%s/metrics".formatted(status.getHttp()));
+        text.lines.addAll(EventText.of(status.getEventsList(), eventsShown, now));
         text.addProblems();
         return text.lines;
     }
@@ -94,6 +102,13 @@ final class StatusText {
         }
         add("server", "%s, %s, %s".formatted(status.hasSlot() ? "slot " + status.getSlot() : "no slot here",
                 status.hasTerm() ? "term " + status.getTerm() : "no term yet", status.getServer()));
+    }
+
+    /// A client does not know the paths of a pair.
+    private static String device(ClusterDevice device) {
+        return device.getNr() + (device.getPath().isEmpty() ? "" : " at " + device.getPath()) + ", " + device.getState()
+                + (!device.getNode().isEmpty() ? ", node " + device.getNode() : device.getNr() == 0 ? ", for metadata" : ", for data")
+                + (device.getDisk().getSerial().isEmpty() ? "" : ", serial " + device.getDisk().getSerial());
     }
 
     private void addSlots() {
@@ -214,15 +229,37 @@ final class StatusText {
         }
     }
 
+    private String mirror(MirrorSummary mirror) {
+        var age = mirror.getMomentSec() == 0 ? "no pull is complete yet" : mirror.getMomentInFuture() ? "its age is unknown"
+                : "its last complete pull began " + ago(mirror.getMomentSec());
+        var state = MirrorRules.isBehind(mirror) ? "BEHIND" : mirror.getMomentSec() == 0 ? "new" : "current";
+        return "%s, %s this volume, %s; %s".formatted(mirror.getName(), mirror.getRole().equals("source") ? "of" : "on",
+                cluster.getServerAnswers() ? state : "state unknown", age);
+    }
+
     private void addProblems() {
         cluster.getUnknownList().forEach(sentence -> add("unknown", sentence));
-        for (var condition : cluster.getConditionsList()) {
-            boolean onlyHere = condition.getNodesList().stream().allMatch(cluster.getNode()::equals);
-            add("problem", (onlyHere ? "" : "on " + String.join(", ", condition.getNodesList()) + ": ")
-                    + condition.getName() + ": " + condition.getWhat());
-            boolean here = onlyHere || condition.getNodes(0).equals(cluster.getNode());
-            add("", (here ? "what to do: " : "what to do there: ") + condition.getAction());
+        if (cluster.hasOutage()) {
+            var consequences = cluster.getConditionsList().stream().filter(ClusterCondition::getConsequence).toList();
+            // The names stand in this line too, for scripts that search the problems for one.
+            add("problem", "%s (%s)".formatted(cluster.getOutage().getWhat(),
+                    consequences.stream().map(ClusterCondition::getName).distinct().collect(Collectors.joining(", "))));
+            add("", "what to do: " + cluster.getOutage().getAction());
+            consequences.forEach(condition -> add("", "consequence: " + condition(condition)));
         }
+        for (var condition : cluster.getConditionsList()) {
+            if (!condition.getConsequence()) {
+                add("problem", condition(condition));
+                boolean here = condition.getNodesCount() == 0 || condition.getNodes(0).equals(cluster.getNode());
+                add("", (here ? "what to do: " : "what to do there: ") + condition.getAction());
+            }
+        }
+    }
+
+    private String condition(ClusterCondition condition) {
+        boolean onlyHere = condition.getNodesList().stream().allMatch(cluster.getNode()::equals);
+        return (onlyHere ? "" : "on " + String.join(", ", condition.getNodesList()) + ": ")
+                + condition.getName() + ": " + condition.getWhat();
     }
 
     private String ago(long unixSeconds) {

@@ -166,7 +166,7 @@ class CommandLineTest {
                   "mounts": [ { "dir": "/mnt", "rid": "00bb", "serving": true, "transport": "io-uring" } ],
                   "space": { "data": { "block_bytes": 4096, "total": 2560, "used": 256, "free": 1792, "reserved": 0, "held": 512 }, "metadata": { "block_bytes": 65536, "total": 16, "free": 16 } },
                   "conditions": [ { "name": "data-low", "what": "none left", "action": "delete something" } ] }""", NodeReport.newBuilder()).build(),
-                Instant.EPOCH);
+                0, Instant.EPOCH);
         assertThat(lines).containsExactly(
                 "health     warning",
                 "node       pid 12, version 1, up 1 h 1 min",

@@ -36,8 +36,9 @@ class ScrubCommandTest {
     void statusDoesNotSayNoDamageBesideAFailedRewrite() {
         var report = status(new Condition(Condition.Name.REPAIR_STALLED, "repair fails")).report().toBuilder();
         report.getClusterBuilder().getLastScrubBuilder().setDamaged(0);
-        assertThat(String.join("\n", StatusText.of(report.build(), Instant.EPOCH))).contains("not rewritten").doesNotContain("no damage");
-        assertThat(String.join("\n", StatusText.of(report.clearConditions().build(), Instant.EPOCH))).contains("no damage");
+        assertThat(String.join("\n", StatusText.of(report.build(), 0, Instant.EPOCH))).contains("not rewritten")
+                .doesNotContain("no damage");
+        assertThat(String.join("\n", StatusText.of(report.clearConditions().build(), 0, Instant.EPOCH))).contains("no damage");
     }
 
     @Test
