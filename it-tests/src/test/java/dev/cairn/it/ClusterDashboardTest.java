@@ -6,6 +6,8 @@ import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.it.OwnedCluster.Machine;
 import java.io.IOException;
+import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -42,6 +44,8 @@ class ClusterDashboardTest {
                 agrees(dashboard, a, b, c);
                 Files.write(a.mount.resolve("file"), new byte[16 << 20]);
                 agrees(dashboard, a, b, c);
+                Scratch.eventually(() -> assertThat(lastSample(nodes[1], "volume_written_bytes")).as("by a, as b sees it")
+                        .isEqualTo(16 << 20));
                 Scratch.eventually(() -> showsGrowthDisksAndActors(dashboard, nodes));
                 showsFirstRow(dashboard, 0, 1, "none");
                 new AlertReplay(prometheus, nodes[0]).check(cluster.scratch.dir);
@@ -58,6 +62,8 @@ class ClusterDashboardTest {
                             .extracting(alert -> alert.getString("metric.volume")).containsExactly(dashboard.volume());
                 });
 
+                showsOneDeadMachine(b, c, nodes[1]);
+
                 a.kill();
                 Scratch.eventually(() -> {
                     assertThat(status(b).hasPath("cluster.last_known.space")).isTrue();
@@ -70,6 +76,22 @@ class ClusterDashboardTest {
                     .doesNotContain("Survives");
             browser.screenshot(Path.of("target", "page-without-server.png").toAbsolutePath());
             b.kill();
+        }
+    }
+
+    private static void showsOneDeadMachine(Machine viewer, Machine dead, String page) throws IOException {
+        var start = "cairn up --state " + dead.state.dir();
+        Scratch.eventually(() -> {
+            var problems = viewer.status().replaceFirst("(?s).*?\nproblem ", "");
+            assertThat(problems).containsSubsequence("has not answered for", start, "cairn invite", "consequence: slot-down",
+                    "consequence: device-out", "consequence: too-few-copies").doesNotContain("\nproblem ");
+            assertThat(viewer.cairn("status", "--events", "--state", viewer.state.dir()).out())
+                    .contains("stopped reporting", "slot-down began", "device-out began");
+        });
+        for (int width : new int[] {1200, 390}) {
+            assertThat(new Chromium(page, width, 900).document()).containsOnlyOnce("class=\"condition ")
+                    .containsSubsequence(start, "Consequences", "device-out", "Recent events", "stopped reporting", "id=\"devices\"",
+                            "/disk</div>", "id=\"term-placed\"");
         }
     }
 
@@ -108,6 +130,14 @@ class ClusterDashboardTest {
         var waits = new Dashboard(dashboard.prometheus(), "cairn-details", dashboard.volume()).panel("Mean wait in the mailbox");
         for (var actor : List.of("coordinator", "allocator", "storage", "server")) {
             assertThat(nodes).as("nodes with a busy %s", actor).anyMatch(node -> waits.getOrDefault(actor + " " + node, 0.0) > 0);
+        }
+    }
+
+    private static long lastSample(String node, String column) throws IOException {
+        try (var body = URI.create("http://" + node + "/history").toURL().openStream()) {
+            var history = ConfigFactory.parseString(new String(body.readAllBytes(), StandardCharsets.UTF_8));
+            var row = (List<?>) history.getAnyRefList("rows").getLast();
+            return ((Number) row.get(history.getStringList("columns").indexOf(column))).longValue();
         }
     }
 
