@@ -57,11 +57,11 @@ final class EventRules {
         if (own.isEmpty()) {
             return List.of();
         }
-        var current = new ArrayList<>(nodes.stream().filter(node -> NodeSummaries.isCurrent(node) && node != own.get()).toList());
+        var others = nodes.stream().filter(node -> !node.getNode().equals(self)).toList();
+        var current = new ArrayList<>(others.stream().filter(NodeSummaries::isCurrent).toList());
         current.addFirst(own.get());
         // Clients come and go all the time. A node without a slot hears regularly only from the slots.
-        nodes.stream().filter(node -> node != own.get() && (node.hasSlot() || (node.getDisksCount() > 0 && own.get().hasSlot())))
-                .forEach(this::observeNode);
+        others.stream().filter(node -> node.hasSlot() || (node.getDisksCount() > 0 && own.get().hasSlot())).forEach(this::observeNode);
         current.forEach(this::observeCrash);
         observeServer(current);
         observeConditions(current, copies.isPresent());
