@@ -86,7 +86,8 @@ final class FrameReader implements Closeable {
                 onLongWait = null;
             }
             if (waitMax != null && System.nanoTime() - beganNanos >= waitMax.toNanos()) {
-                throw new IOException("the source has read nothing for " + Ages.text(waitMax) + ": see whether its tier's agent runs");
+                throw new IOException("the source has read nothing for " + Ages.text(waitMax)
+                        + ": see whether its tier's agent runs, and whether it has free space");
             }
         }
         return frame;

@@ -8,6 +8,7 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.SnapshotKind;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.regex.Pattern;
@@ -30,6 +31,7 @@ public final class MirrorRules {
     private static final Duration CLOCK_SKEW_MAX = Duration.ofMinutes(5);
     /// The shipped timer's pulls begin at least 50 minutes apart.
     private static final Duration COMPARE_FOR_MAX = Duration.ofMinutes(40);
+    private static final Duration CHUNK_WAIT_MIN = Duration.ofHours(1);
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9][A-Za-z0-9_-]{0,31}");
     private static final String RECORD_PREFIX = "cairn.hide.mirror.";
     private static final long DAY_SECONDS = Duration.ofDays(1).toSeconds();
@@ -107,6 +109,17 @@ public final class MirrorRules {
     /// How long a pull may take, if it has files to compare. The comparison must not make the mirror fall behind.
     static Duration compareFor(MirrorRecord record) {
         return Duration.ofSeconds(Math.min(COMPARE_FOR_MAX.toSeconds(), record.getWarnAfterSec() / 3));
+    }
+
+    /// Pulls that outlast the limit still compare for a while, or a busy mirror would never be healed.
+    static Duration comparisonTime(Duration limit, Duration pulledFor) {
+        return Collections.max(List.of(limit.minus(pulledFor), limit.dividedBy(4)));
+    }
+
+    /// How long a pull waits for one chunk. A cold tier needs hours, but a full source may never deliver while the pull's snapshot holds
+    /// its deleted files. After this time the mirror is overdue anyway, and the next pull replaces that snapshot.
+    static Duration chunkWait(MirrorRecord record) {
+        return Duration.ofSeconds(Math.max(CHUNK_WAIT_MIN.toSeconds(), record.getWarnAfterSec()));
     }
 
     /// The later rounds have only the files that were postponed.

@@ -144,6 +144,7 @@ public final class Pull {
         var former = trustsDirectory ? held : formerFiles.save(start());
         var plan = receivePlan(in, offer.getListsAll(), repairs ? held : null, hello.getExactRanges());
         moment.setCompared(!plan.trustsHeld() || target.record().getHeld().getCompared());
+        in.limitWait(MirrorRules.chunkWait(target.record()));
         var fetcher = new ContentFetcher(target, in, observer);
         try {
             result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, former, plan.dataBytes(), moment.getCompared()));
@@ -199,10 +200,11 @@ public final class Pull {
     }
 
     private void compare(WatchedLink link, FrameReader in, FrameWriter out) throws IOException {
-        var time = Objects.requireNonNullElse(compareFor, MirrorRules.compareFor(target.record()));
-        observer.note("the new snapshot is made. Version 0.7 could leave wrong bytes, so the pull now compares files until it has run for "
+        var time = MirrorRules.comparisonTime(Objects.requireNonNullElse(compareFor, MirrorRules.compareFor(target.record())),
+                Duration.ofNanos(System.nanoTime() - beganNanos));
+        observer.note("the new snapshot is made. Version 0.7 could leave wrong bytes, so the pull now compares files for up to "
                 + Ages.text(time) + "; you can interrupt that");
-        new RollingComparison(target, link, in, out, observer, result).run(beganNanos + time.toNanos());
+        new RollingComparison(target, link, in, out, observer, result).run(System.nanoTime() + time.toNanos());
         result.setComparedPercent(MirrorRules.comparedPercent(target.record().getHeld()));
     }
 

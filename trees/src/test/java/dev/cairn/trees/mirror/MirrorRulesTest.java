@@ -45,6 +45,18 @@ class MirrorRulesTest {
     }
 
     @Test
+    void a_pull_that_outlasts_its_limit_still_compares_for_a_quarter_of_it() {
+        assertThat(MirrorRules.comparisonTime(Duration.ofMinutes(40), Duration.ofMinutes(5))).hasMinutes(35);
+        assertThat(MirrorRules.comparisonTime(Duration.ofMinutes(40), Duration.ofHours(2))).hasMinutes(10);
+    }
+
+    @Test
+    void a_pull_waits_for_a_chunk_until_the_mirror_is_overdue_but_at_least_an_hour() {
+        assertThat(MirrorRules.chunkWait(MirrorRecord.newBuilder().setWarnAfterSec(86_400).build())).hasDays(1);
+        assertThat(MirrorRules.chunkWait(MirrorRecord.newBuilder().setWarnAfterSec(60).build())).hasHours(1);
+    }
+
+    @Test
     void a_verification_cannot_hold_the_sources_space_for_ever() {
         var snapshot = SnapshotInfo.newBuilder().setName("read").build();
         assertThat(MirrorRules.isPinned(snapshot, "read", Duration.ofDays(62).toSeconds())).isTrue();

@@ -65,7 +65,8 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
     boolean skipsUnreadable;
 
     @Option(names = "--compare-for", paramLabel = "TIME", description = "While a mirror of version 0.7 has uncompared files, compare "
-            + "them until the pull has run so long. Default: 40 minutes, or a third of --warn-after if that is less.")
+            + "them until the pull has run so long, but for at least a quarter of that time. Default: 40 minutes, or a third of "
+            + "--warn-after if that is less.")
     @Nullable Duration compareFor;
 
     @Mixin
