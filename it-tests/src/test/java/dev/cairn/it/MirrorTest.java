@@ -236,6 +236,17 @@ class MirrorTest {
     }
 
     @Test
+    void a_fresh_mirror_and_its_snapshot_compare_equal_to_the_source_although_the_top_is_closed() throws IOException {
+        sites.shell("chown 7:8 '%s'; chmod 751 '%1$s'".formatted(sites.served));
+        pull();
+        var saved = TwoSites.snapshots(sites.target, "pulled-").getLast();
+        sites.cairn("compare", sites.served, mirror).orFail();
+        sites.cairn("compare", saved.resolve(sites.target.relativize(mirror)), sites.served).orFail();
+        sites.shell("chmod 755 '%s'".formatted(sites.served));
+        assertThat(sites.cairn("compare", sites.served, mirror).out()).contains("differs    .: mode");
+    }
+
+    @Test
     void a_stray_pull_for_another_mirror_expires_no_snapshot() throws IOException {
         pull("--name", "far");
         pull();

@@ -18,13 +18,14 @@ final class MetadataWriter {
     /// A [FileMetadata] with a file's project and retention. In force, those would refuse the mirror's own renames, and an intruder
     /// at the source could retain files at the mirror for ever.
     static final String DEFERRED = "cairn.hide.srch.mirror-deferred";
+    static final int CLOSED_MODE = HeldFile.DIRECTORY | 0700;
     private static final ByteString ACCESS_ACL = ByteString.copyFromUtf8("system.posix_acl_access");
 
     private MetadataWriter() {}
 
     /// Only root may enter a mirror. So no user changes it, or runs a setuid program that the source has sent.
     static FileMetadata closed(FileMetadata top) {
-        return withAccess(top, FileMetadata.newBuilder().setMode(HeldFile.DIRECTORY | 0700).build());
+        return withAccess(top, FileMetadata.newBuilder().setMode(CLOSED_MODE).build());
     }
 
     /// What [#closed] leaves out.

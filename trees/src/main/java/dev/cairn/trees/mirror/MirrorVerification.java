@@ -1,15 +1,12 @@
 package dev.cairn.trees.mirror;
 
 import dev.cairn.proto.MirrorFrame;
-import dev.cairn.proto.MirrorMoment;
-import dev.cairn.proto.ScannedFile;
 import dev.cairn.proto.TreesCompared;
 import dev.cairn.trees.compare.Comparison;
 import dev.cairn.trees.compare.TreeScan;
 import dev.cairn.trees.tree.TreePaths;
 import java.io.IOException;
 import org.jspecify.annotations.NullMarked;
-import org.jspecify.annotations.Nullable;
 
 /// Compares the two snapshots of the last pull. It uses neither the diff nor a recorded checksum, and only digests travel.
 /// That takes days on an archive, so pulls go on meanwhile.
@@ -60,12 +57,7 @@ public final class MirrorVerification {
                     .setVerify(MirrorFrame.Verify.newBuilder().setBelow(TreePaths.bytes(below)).setRecall(recalls))));
             return comparison.run(
                     () -> in.poll(MirrorFrame.BodyCase.END) != null ? null : in.expect(MirrorFrame.BodyCase.SCANNED).getScanned(),
-                    () -> below.isEmpty() ? asPromoted(scan.next(), record.getHeld()) : scan.next());
+                    below.isEmpty() ? new ClosedTop(record.getHeld().getTop()).opened(scan) : scan);
         }
-    }
-
-    private static @Nullable ScannedFile asPromoted(@Nullable ScannedFile file, MirrorMoment held) {
-        return file == null || !file.getPath().isEmpty() ? file
-                : file.toBuilder().setMetadata(MetadataWriter.withAccess(file.getMetadata(), held.getTop())).build();
     }
 }

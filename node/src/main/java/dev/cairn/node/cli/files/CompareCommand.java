@@ -3,10 +3,13 @@ package dev.cairn.node.cli.files;
 import dev.cairn.linux.Capability;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.proto.ScannedFile;
 import dev.cairn.proto.TreesCompared;
 import dev.cairn.text.Bytes;
 import dev.cairn.trees.compare.Comparison;
 import dev.cairn.trees.compare.TreeScan;
+import dev.cairn.trees.mirror.ClosedTop;
+import dev.cairn.trees.tree.Sequence;
 import java.io.IOException;
 import java.nio.file.Path;
 import org.jspecify.annotations.NullMarked;
@@ -43,9 +46,20 @@ final class CompareCommand extends ComparingCommand {
         }
         try (var sourceTop = open(source); var copyTop = open(copy);
              var left = new TreeScan(sourceTop, recalls, jobs); var right = new TreeScan(copyTop, recalls, jobs)) {
+            var sourceFiles = asPromoted(source, sourceTop, left);
+            var copyFiles = asPromoted(copy, copyTop, right);
             return progress().during(() -> "comparing: %d names, %s".formatted(comparison.names(), Bytes.human(left.readBytes())),
-                    () -> comparison.run(left, right)).toBuilder().setTrustedXattrsHidden(isTrustedHidden).build();
+                    () -> comparison.run(sourceFiles, copyFiles)).toBuilder().setTrustedXattrsHidden(isTrustedHidden).build();
         }
+    }
+
+    private Sequence<ScannedFile> asPromoted(Path given, HeldFile top, TreeScan scan) throws IOException {
+        var closed = ClosedTop.of(top);
+        if (closed.isEmpty()) {
+            return scan;
+        }
+        progress().warn(given + " is a mirror that only root may enter, so it counts with the owner and mode that its promotion restores");
+        return closed.get().opened(scan);
     }
 
     private HeldFile open(Path given) throws IOException {
