@@ -2,6 +2,7 @@
 """Measures `cairn mirror pull` beside `rsync -aHAX`, between two volumes of `cairn up` and through one sshd on loopback.
 
 Both copy a snapshot, and end with durable files. They take turns, and the times are medians of whole commands. Run it as root.
+The case `compare` measures `cairn compare` beside `diff -r`, between the host's file system and a volume. It drops the machine's caches.
 """
 import argparse, contextlib, json, os, pathlib, shutil, signal, socket, statistics, subprocess, tempfile, time
 from collections.abc import Callable
@@ -20,6 +21,11 @@ def write(path: pathlib.Path, mib: int) -> None:
     with open(path, 'wb') as file:
         for _ in range(mib):
             file.write(block)
+
+
+def machine_cpu_seconds() -> float:
+    user, nice, system, _idle, _waiting, irq, softirq = map(int, pathlib.Path('/proc/stat').read_text().split()[1:8])
+    return (user + nice + system + irq + softirq) / os.sysconf('SC_CLK_TCK')
 
 
 class Sites:
@@ -81,6 +87,28 @@ def include(sites: Sites, _: argparse.Namespace) -> None:
     sites.first_pulls(f'a first pull of /usr/include, {len(run("find", tree).splitlines())} names')
 
 
+def compare(sites: Sites, options: argparse.Namespace) -> None:
+    original, copy = sites.source.with_name('small'), sites.begin('small')
+    for nr in range(options.small_files):
+        if nr % 1000 == 0:
+            (original / str(nr // 1000)).mkdir(parents=True)
+        (original / f'{nr // 1000}/{nr}').write_bytes(os.urandom(4096))
+    run('cp', '-aT', original, copy)
+    run('sync', original, copy)
+    commands = {'compare': [LAUNCHER, 'compare'], 'diff': ['diff', '-r']}
+    seconds, cpu = {tool: [] for tool in commands}, {tool: [] for tool in commands}
+    for nr in range(sites.rounds):
+        for tool in sorted(commands, reverse=nr % 2 == 1):
+            os.sync()
+            pathlib.Path('/proc/sys/vm/drop_caches').write_text('3')
+            began, cpu_before = time.monotonic(), machine_cpu_seconds()
+            run(*commands[tool], original, copy)
+            seconds[tool].append(round(time.monotonic() - began, 1))
+            cpu[tool].append(round(machine_cpu_seconds() - cpu_before, 1))
+    speed = statistics.median(seconds['diff']) / statistics.median(seconds['compare'])
+    print(f"compare of {options.small_files} files: {speed:.2f} of diff's speed; seconds {seconds}; CPU seconds {cpu}", flush=True)
+
+
 def changes(sites: Sites, options: argparse.Namespace) -> None:
     tree = sites.begin('changes')
     for nr in range(options.files):
@@ -115,13 +143,14 @@ def traffic(sites: Sites, options: argparse.Namespace) -> None:
 
 
 def main() -> None:
-    cases = {case.__name__: case for case in (large, include, changes, traffic)}
+    cases = {case.__name__: case for case in (large, include, compare, changes, traffic)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('cases', nargs='*', default=list(cases), help=', '.join(cases))
     parser.add_argument('--rounds', type=int, default=3)
     parser.add_argument('--large-mib', type=int, default=2048)
     parser.add_argument('--image-mib', type=int, default=4096)
     parser.add_argument('--files', type=int, default=1_000_000)
+    parser.add_argument('--small-files', type=int, default=100_000)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with contextlib.ExitStack() as stack:

@@ -36,6 +36,8 @@ public final class HeldFile implements AutoCloseable {
     private static final int PATH_MAX = 4096;
     private static final int ECANCELED = 125;
     private static final int STATX_BYTES = 256;
+    private static final int STATX_CTIME = 0x80;
+    private static final int STATX_SIZE = 0x200;
     private static final MemorySegment EMPTY_PATH = Arena.global().allocateFrom("");
     private static final MethodHandle LINKAT = Binding.call("linkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_INT);
     private static final MethodHandle READLINKAT = Binding.call("readlinkat", JAVA_LONG, JAVA_INT, ADDRESS, ADDRESS, JAVA_LONG);
@@ -137,10 +139,20 @@ public final class HeldFile implements AutoCloseable {
 
     /// java.nio would also ask for the birth time, which costs a FUSE request for each file. The offsets are those of struct statx.
     public Status currentStatus() throws IOException {
+        return statx(Libc.STATX_BASIC_STATS);
+    }
+
+    /// Since it was opened. After a read, asking for the access time too would cost a FUSE request.
+    public boolean hasChanged() throws IOException {
+        var now = statx(STATX_CTIME | STATX_SIZE);
+        return !now.ctime.equals(status.ctime) || now.bytes != status.bytes;
+    }
+
+    private Status statx(int mask) throws IOException {
         ByteBuffer all;
         try (var arena = Arena.ofConfined()) {
             var out = arena.allocate(STATX_BYTES, Long.BYTES);
-            require(Libc.statx(fd, EMPTY_PATH, Libc.AT_EMPTY_PATH, out));
+            require(Libc.statx(fd, EMPTY_PATH, Libc.AT_EMPTY_PATH, mask, out));
             all = ByteBuffer.wrap(out.toArray(JAVA_BYTE)).order(ByteOrder.nativeOrder());
         }
         return new Status(all.getChar(28), all.getLong(32), device(all, 128), all.getInt(16), all.getInt(20), all.getInt(24),

@@ -32,7 +32,7 @@ public final class Libc {
     private static final int SYNC_FILE_RANGE_WRITE_AND_WAIT = 7;
     public static final int AT_EMPTY_PATH = 0x1000, AT_FDCWD = -100;
     public static final long BLKGETSIZE64 = 0x80081272L, BLKDISCARD = 0x1277L;
-    private static final int STATX_BASIC_STATS = 0x7ff;
+    static final int STATX_BASIC_STATS = 0x7ff;
 
     public static final int EPERM = 1, ENOENT = 2, EINTR = 4, EIO = 5, ENXIO = 6, EBADF = 9, EAGAIN = 11, EACCES = 13,
             EBUSY = 16, ENODEV = 19, ENOTDIR = 20, EISDIR = 21, EINVAL = 22, ENOTTY = 25, ETXTBSY = 26, EFBIG = 27,
@@ -358,7 +358,7 @@ public final class Libc {
     static StatAnswer statx(int fd, MemorySegment path, int flags) {
         try (var arena = Arena.ofConfined()) {
             var out = arena.allocate(256, 8);
-            int answer = statx(fd, path, flags, out);
+            int answer = statx(fd, path, flags, STATX_BASIC_STATS, out);
             if (answer < 0) return new StatAnswer(-answer, null);
             return new StatAnswer(0, new Stat(
                     Short.toUnsignedInt(out.get(ValueLayout.JAVA_SHORT, 28)),
@@ -367,8 +367,8 @@ public final class Libc {
         }
     }
 
-    static int statx(int fd, MemorySegment path, int flags, MemorySegment out) {
-        return runRepeating("statx", (errno, _) -> (int) STATX.invokeExact(errno, fd, path, flags, STATX_BASIC_STATS, out));
+    static int statx(int fd, MemorySegment path, int flags, int mask, MemorySegment out) {
+        return runRepeating("statx", (errno, _) -> (int) STATX.invokeExact(errno, fd, path, flags, mask, out));
     }
 
     private static long deviceNumber(MemorySegment statx, long at) {

@@ -25,6 +25,7 @@ public final class TreeCalls {
     public static final int O_PATH = 0x200000;
     public static final int EEXIST = 17, ENODATA = 61;
     private static final int AT_SYMLINK_NOFOLLOW = 0x100, TYPE = 0xf000, DIRECTORY = 0x4000, XATTR_BYTES_MAX = 1 << 16;
+    private static final int XATTR_BYTES_USUAL = 1024, ERANGE = 34;
 
     private static final MethodHandle MKDIR = call("mkdir", JAVA_INT, ADDRESS, JAVA_INT);
     // glibc exports mknod and mknodat only since 2.33.
@@ -159,10 +160,16 @@ public final class TreeCalls {
     }
 
     private static byte[] fill(String name, Filling call) throws IOException {
+        return fill(name, XATTR_BYTES_USUAL, call);
+    }
+
+    /// This process and the kernel both prepare a buffer of the whole size, so the largest one is only the second try.
+    private static byte[] fill(String name, int bytesMax, Filling call) throws IOException {
         try (var memory = Arena.ofConfined()) {
-            var into = memory.allocate(XATTR_BYTES_MAX);
+            var into = memory.allocate(bytesMax);
             int bytes = run(name, (errno, arena) -> call.on(errno, arena, into));
             if (bytes >= 0) return into.asSlice(0, bytes).toArray(JAVA_BYTE);
+            if (bytes == -ERANGE && bytesMax < XATTR_BYTES_MAX) return fill(name, XATTR_BYTES_MAX, call);
             // Symbolic links and devices may have none, says the kernel.
             if (bytes == -ENODATA || bytes == -Libc.EOPNOTSUPP) return null;
             throw new IOException(name + ": " + Libc.reason(-bytes));

@@ -10,6 +10,7 @@ import dev.cairn.proto.ScannedFile;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.trees.tree.Sequence;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -32,7 +33,7 @@ public record ClosedTop(FileMetadata access) {
             return Optional.empty();
         }
         var snapshots = mount.get().dir().resolve(Snapshots.DIRECTORY);
-        var root = Stream.iterate(dir.path().toRealPath(), Objects::nonNull, at -> at.getParent())
+        var root = Stream.iterate(dir.path().toRealPath(), Objects::nonNull, Path::getParent)
                 .filter(at -> snapshots.equals(at.getParent())).findFirst().orElse(mount.get().dir());
         try {
             return MirrorVolume.recordsIn(root).stream()
