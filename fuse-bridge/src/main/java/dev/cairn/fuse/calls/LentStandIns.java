@@ -5,7 +5,6 @@ import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.StandIns;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.cache.Reclaimer;
-import dev.cairn.link.ReaderFilter;
 import dev.cairn.proto.ContentsAnswer;
 import dev.cairn.proto.ContentsCame;
 import dev.cairn.proto.LendStandIn;
@@ -55,7 +54,8 @@ public final class LentStandIns {
 
     /// Does not block. Beyond the key's limit there is no answer, and the server asks again.
     public synchronized void lend(LendStandIn order) {
-        long firstRid = ReaderFilter.rid(order.getRid(), 0);
+        // The upper half of a reader's rid names its key.
+        long firstRid = order.getRid() >>> Integer.SIZE << Integer.SIZE;
         if (counts.getOrDefault(firstRid, 0) < LOANS_OF_KEY_MAX) {
             counts.merge(firstRid, 1, Integer::sum);
             reclaimer.inBackground(() -> answer(order, firstRid));
