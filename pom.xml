@@ -165,6 +165,8 @@
           <artifactId>maven-jar-plugin</artifactId><version>3.4.2</version>
           <!-- The node's JAR is made of these, and the tests need it. -->
           <executions><execution><id>default-jar</id><phase>process-classes</phase></execution></executions>
+          <!-- None of them is shipped, so compressing them would only cost time. -->
+          <configuration><archive><compress>false</compress></archive></configuration>
         </plugin>
         <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version></plugin>
         <!-- deploy/package calls it for the SBOM. -->
