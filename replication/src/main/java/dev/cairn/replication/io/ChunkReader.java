@@ -13,6 +13,7 @@ import dev.cairn.proto.VolumeDevice.Medium;
 import dev.cairn.replication.io.ChunkIo.Outcome;
 import dev.cairn.replication.io.ChunkIo.Transfer;
 import dev.cairn.replication.io.Route.Target;
+import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
@@ -171,7 +172,7 @@ final class ChunkReader {
         for (long done = 0; done < read.into().byteSize(); ) {
             long byteOffset = read.byteOffset() + done;
             var route = route(byteOffset, read.into().byteSize() - done);
-            if (route == null || route.targets().isEmpty()) {
+            if (route == null || route.targets().isEmpty() || isOnOwnDisks(route)) {
                 return Findings.BAD;
             }
             var piece = ChunkedDevice.piece(route, byteOffset, read.into().asSlice(done));
@@ -182,6 +183,11 @@ final class ChunkReader {
             done += piece.byteSize();
         }
         return Findings.GOOD;
+    }
+
+    /// On a single machine, Linux's read-ahead brings the neighbours of a small file with fewer seeks than guesses would.
+    private boolean isOnOwnDisks(Route route) {
+        return route.targets().stream().map(Target::device).allMatch(device -> ChunkMap.isOwned(device) && !io.open(device).isRemote());
     }
 
     /// Returns false after any trouble. A program's exact read then finds out which blocks are bad, and reports them.
