@@ -27,7 +27,7 @@ import picocli.CommandLine.Parameters;
             "  -offline                     a part of it is offline",
             "  -retained                    it is under retention now",
             "  -changed-since SEQ           it changed after a SEQ from 'cairn changes'", "",
-            "Unlike find's, -print0 prints every match of the whole expression, wherever it stands.",
+            "-print0 applies to its own branch of -o, and prints only files that match the whole expression.",
             "For an action such as -ls or -printf, end with: -print0 | find -files0-from - -maxdepth 0 ACTION", "",
             "The order differs from find's. It sees the volume as it was when the search began. Needs root."})
 final class FindCommand extends VolumeCommand.Printing {

@@ -18,13 +18,17 @@ import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneId;
 import java.util.List;
+import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /// An expression of find(1).
 final class FindWords {
     private static final Duration MINUTE = Duration.ofMinutes(1), DAY = Duration.ofDays(1);
     private static final List<String> ACTIONS = List.of("-print", "-printf", "-ls", "-exec", "-execdir", "-delete");
+    /// Holds for every file, and marks the place of a -print0.
+    private static final FindTest PRINT = FindTest.newBuilder().setAll(Tests.getDefaultInstance()).build();
 
     private final List<String> words;
     private final Function<String, Path> paths;
@@ -38,7 +42,9 @@ final class FindWords {
     FindWords(List<String> words, Function<String, Path> paths) {
         this.words = words;
         this.paths = paths;
-        test = words.isEmpty() ? FindTest.getDefaultInstance() : any();
+        var matches = words.isEmpty() ? FindTest.getDefaultInstance() : any();
+        // As in find(1), "-name keep -o -print0" must not print keep: the list may go to rm.
+        test = words.contains("-o") ? reachesPrint(matches).map(reaches -> allOf(matches, reaches)).orElse(matches) : matches;
         if (at < words.size()) throw new IllegalArgumentException("'" + words.get(at) + "' closes nothing");
     }
 
@@ -103,13 +109,35 @@ final class FindWords {
             case "-retained" -> found.setRetainedAfter(now.getEpochSecond());
             case "-changed-since" -> found.setChangedSince(number(word, argument(word)));
             case "-maxdepth" -> depthMax = Math.toIntExact(Math.min(Integer.MAX_VALUE, number(word, argument(word))));
-            case "-print0" -> endsWithZero = true;
+            case "-print0" -> {
+                endsWithZero = true;
+                found.mergeFrom(PRINT);
+            }
             default -> throw new IllegalArgumentException("'" + word + "' is not a supported test" + wayOut(word));
         }
         return found.build();
     }
 
-    /// After -o, find(1) would apply the action to fewer files than -print0 prints here, and the advice could delete the others.
+    /// Holds for the files for which the evaluation of the test gets to a -print0. Empty if the test has none.
+    private static Optional<FindTest> reachesPrint(FindTest test) {
+        if (test.equals(PRINT)) return Optional.of(PRINT);
+        if (test.hasNot()) return reachesPrint(test.getNot());
+        Optional<FindTest> later = Optional.empty();
+        for (var part : (test.hasAll() ? test.getAll() : test.getAny()).getTestsList().reversed()) {
+            var goesOn = test.hasAll() ? part : FindTest.newBuilder().setNot(part).build();
+            var ways = Stream.concat(reachesPrint(part).stream(), later.map(rest -> allOf(goesOn, rest)).stream()).toList();
+            later = ways.stream().reduce((one, other) -> FindTest.newBuilder().setAny(Tests.newBuilder().addTests(one).addTests(other)).build());
+        }
+        return later;
+    }
+
+    /// The result is flat, because a message may nest only so deeply.
+    private static FindTest allOf(FindTest first, FindTest rest) {
+        return FindTest.newBuilder().setAll(Tests.newBuilder().addTests(first)
+                .addAllTests(rest.hasAll() ? rest.getAll().getTestsList() : List.of(rest))).build();
+    }
+
+    /// After -o, the rest of the line may have further actions for other files.
     private String wayOut(String word) {
         if (!ACTIONS.contains(word) || words.contains("-o")) return "; 'cairn find --help' lists them";
         var rest = words.subList(at - 1, words.size()).stream().map(FileNames::shellWord).toList();
