@@ -42,6 +42,7 @@ import java.util.List;
 import java.util.Random;
 import java.util.SplittableRandom;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.zip.CRC32C;
 import org.junit.jupiter.api.AfterAll;
@@ -167,6 +168,47 @@ class ClientKeysTest {
         Scratch.refused(reader.cairn("client", "add", "--read-only", "another", reader.mount), "only a read-only key");
         TestVolume.shell("mount -i -o remount,ro '%s'".formatted(reader.mount)).orFail();
         assertSeesAChangeAtOnce();
+    }
+
+    @Test
+    @Order(4)
+    void a_reader_recalls_live_files_and_those_that_only_a_snapshot_has() throws Exception {
+        var plain = cluster.scratch.folder("plain");
+        a.cairn("tier", "add", "cold", cluster.scratch.folder("store"), a.mount).orFail();
+        // A stand-in has 8 MiB here, and one key gets 64 of them at a time.
+        TestVolume.shell("""
+                cd '%s'; head -c 20000001 /dev/urandom > deleted; head -c 70000 /dev/urandom > live; truncate -s 9M sparse
+                echo end >> sparse; for i in $(seq 70); do echo $i > small$i; done; cp -r . '%2$s/old'
+                echo 'copy.after = 0, copy.only = ["/old"], release.after = 0' >> '%2$s/.cairn/tiers/cold/policy.conf'
+                """.formatted(plain, a.mount)).orFail();
+        // A run may copy a file, and leave its release to the next one.
+        for (int run = 0; a.cairn("find", a.mount, "-offline").orFail().out().lines().count() < 73; run++) {
+            assertThat(run).as("runs of the agent").isLessThan(5);
+            TestVolume.run(Duration.ofMinutes(3), TestVolume.SHORT_LIVED, TestVolume.launcher(), "tier", "run", "--once", "cold",
+                    a.mount.toString()).orFail();
+        }
+        a.cairn("snapshot", "create", "archived", a.mount).orFail();
+        long inodes = inodes();
+        TestVolume.shell("cd '%s'; rm old/{deleted,sparse,small*}; echo 'release.after = never' >> .cairn/tiers/cold/policy.conf"
+                .formatted(a.mount)).orFail();
+
+        var reading = CompletableFuture.supplyAsync(() -> TestVolume.shell("""
+                cd '%s/.snapshots/archived/old'; dd if=deleted iflag=direct,skip_bytes skip=8188K bs=8K count=1 > '%2$s/../across'
+                cmp -n 8K -i 0:8188K '%2$s/../across' '%2$s/deleted'; cmp ../../../old/live '%2$s/live'; diff -r . '%2$s'
+                """.formatted(reader.mount, plain)));
+        Scratch.eventually(() -> assertThat(a.cairn("data-waiting", a.mount).orFail().out()).contains("render7/"));
+        var agent = new ProcessBuilder(TestVolume.launcher(), "tier", "run", "cold", a.mount.toString()).redirectErrorStream(true)
+                .redirectOutput(cluster.scratch.dir.resolve("agent.log").toFile());
+        agent.environment().putAll(TestVolume.SHORT_LIVED);
+        var running = agent.start();
+        try {
+            reading.join().orFail();
+        } finally {
+            running.destroy();
+            running.waitFor();
+        }
+        // The deleted files stay for `undelete`.
+        Scratch.await(WITHIN, "the deletion of the stand-ins", () -> inodes() <= inodes);
     }
 
     private long inodes() {
