@@ -75,8 +75,13 @@ final class CopySteps {
     /// A machine is killed, and the steps that follow run on the other two.
     static void leave(Run run) throws IOException {
         makeWhole(run);
+        kill(run, run.random.nextInt(nodes(run).firstMortal(), nodes(run).count()));
+        ReadSteps.compareTree(run, run.anyNode());
+    }
+
+    /// The machine stays away until [#comeBack].
+    static void kill(Run run, int victim) throws IOException {
         var nodes = nodes(run);
-        int victim = run.random.nextInt(nodes.firstMortal(), nodes.count());
         run.note(nodes.machines.get(victim).name);
         ReadSteps.closeHeld(run);
         run.commit();
@@ -85,7 +90,6 @@ final class CopySteps {
         if (victim == 0) {
             run.startAgent();
         }
-        ReadSteps.compareTree(run, run.anyNode());
     }
 
     /// The machine that is away starts again. Or it has died with its disks, and a new one joins. Or it starts without a disk.

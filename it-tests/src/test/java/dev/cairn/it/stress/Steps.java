@@ -89,6 +89,7 @@ final class Steps {
     private static final List<Kind> OF_SITE = List.of(
             new Kind("next-hour", 12, SiteSteps::nextHour),
             new Kind("next-day", 2, SiteSteps::nextDay),
+            new Kind("reader", 1, ReaderSteps::throughFailover),
             new Kind("dead-disk", 1, SiteSteps::deadDisk));
 
     private static final Set<String> NOT_ON_SITE = Set.of(

@@ -54,7 +54,7 @@ class StressTest {
     @Test
     void a_site_in_production() throws Exception {
         ProductionSite.assumePossible();
-        play(ProductionSite::new, List.of("next-hour", "next-day", "dead-disk", "leave", "unlink", "link", "snapshot-restore"));
+        play(ProductionSite::new, List.of("next-hour", "next-day", "dead-disk", "leave", "reader", "unlink", "link", "snapshot-restore"));
     }
 
     @Test
