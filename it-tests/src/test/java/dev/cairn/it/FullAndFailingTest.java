@@ -179,7 +179,7 @@ class FullAndFailingTest {
         Scratch.eventually(() -> assertThat(status().out()).contains("commit-failed"));
         var ailing = status();
         assertThat(ailing.code()).isEqualTo(1);
-        assertThat(ailing.out()).contains("commit-failed", meta.toString(), "no space left");
+        assertThat(ailing.out()).contains("commit-failed", "no space left").containsSubsequence("problem", meta.toString());
         TestVolume.shell("mount -o remount,size=400M '" + small + "'").orFail();
         Scratch.await(Duration.ofSeconds(20), "a commit", () -> sync().code() == 0);
         Scratch.eventually(() -> assertThat(status().out()).doesNotContain("commit-failed"));

@@ -148,7 +148,7 @@ final class Plan {
         if (sharesPosixVolume(type)) {
             return WHOLE_SYSTEM + ".posix";
         }
-        if (type.tags().contains(EMBEDDED)) {
+        if (type.tags().contains(EMBEDDED) && !type.tags().contains(EXCLUSIVE)) {
             return WHOLE_SYSTEM + "." + EMBEDDED;
         }
         boolean slow = type.tags().contains(SLOW);
@@ -186,8 +186,8 @@ final class Plan {
                         && type.isOneOf("AllocateTest", "DifferentialTest", "DirectIoTest", "LengthTest", "MapTest", "OpenTest"),
                         "-Dcairn.posix.parity=true"),
                 pass("older-kernel", Kind.ORDINARY, classes, type -> type.isOneOf("CoherenceTest", "SharedViewsTest", "OfflineTest",
-                        "RefusedWritesTest", "RemoteTruncateTest", "MappedTruncateTest", "LossTest", "ClosedLockTest"),
-                        "-Dcairn.kernel=6.1"));
+                        "RefusedWritesTest", "RemoteTruncateTest", "MappedTruncateTest", "LossTest"), "-Dcairn.kernel=6.1"),
+                pass("older-kernel-locks", Kind.EXCLUSIVE, classes, type -> type.isOneOf("ClosedLockTest"), "-Dcairn.kernel=6.1"));
     }
 
     private static Job pass(String name, Kind kind, List<TestClass> classes, Predicate<TestClass> wanted, String... properties) {
