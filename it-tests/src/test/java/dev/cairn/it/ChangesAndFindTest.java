@@ -114,8 +114,8 @@ class ChangesAndFindTest extends OnTwoMounts {
             same(b, start, expression);
         for (var expression : List.of("-name *.md -o -print0", "-type d -o -name *.md -print0", "-type l -print0 -o -type p",
                 "( -type l -o -type p ) -print0", "-type l -print0 -o -type f -o -name f* -print0")) {
-            var found = TestVolume.shell("cd '" + b + "'; set -f; words='" + expression + "'; find docs link $words | tr '\\0' '\\n'").orFail();
-            var printed = says(b, ("find docs " + expression).split(" ")) + says(b, ("find link " + expression).split(" "));
+            var found = TestVolume.shell("cd '" + b + "'; set -f; words='" + expression + "'; find . $words | tr '\\0' '\\n'").orFail();
+            var printed = says(b, ("find . " + expression).split(" "));
             assertThat(printed.split("\0")).as(expression).containsExactlyInAnyOrder(found.out().split("\n"));
         }
         var seq = lines(says(b, "changes")).getLast().getString("seq");
