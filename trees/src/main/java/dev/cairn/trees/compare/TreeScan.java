@@ -15,16 +15,13 @@ import dev.cairn.trees.tree.TreePaths;
 import dev.cairn.trees.tree.TreeWalk;
 import dev.cairn.util.Threads;
 import java.io.IOException;
-import java.util.ArrayDeque;
-import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
-import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.Supplier;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
@@ -32,10 +29,7 @@ import org.jspecify.annotations.Nullable;
 @NullMarked
 public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
     public static final int JOBS_DEFAULT = 4;
-    /// Waking a thread costs as much as reading a small file, so files go to the readers in batches.
-    private static final int BATCH_FILES = 16;
-    private static final long BATCH_BYTES = 1 << 20;
-    private static final int BATCHES_AHEAD = 64;
+    private static final int FILES_AHEAD = 256;
 
     /// @param id a Cairn volume has the same one on all of its mounts
     private record Origin(long id, boolean isCairn) {}
@@ -44,65 +38,42 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
     private final Map<Long, Origin> originOfDevice = new HashMap<>();
     private final AtomicLong readBytes = new AtomicLong();
     private final ExecutorService readers;
-    private final Pipeline<List<ScannedFile>> batches;
-    private final ArrayDeque<ScannedFile> ready = new ArrayDeque<>();
-    /// The walk collects these for the next batch.
-    private final List<Supplier<ScannedFile>> collected = new ArrayList<>();
-    private long collectedBytes;
+    private final Pipeline<ScannedFile> files;
 
     /// @param recalls whether to read offline files
     public TreeScan(HeldFile top, boolean recalls, int jobs) {
         this.recalls = recalls;
         readers = Threads.pool("cairn-compare-read", jobs);
-        batches = new Pipeline<>("cairn-compare-walk", BATCHES_AHEAD, into -> walk(top, into));
+        files = new Pipeline<>("cairn-compare-walk", FILES_AHEAD, into -> walk(top, into));
     }
 
     @Override
     public @Nullable ScannedFile next() throws IOException {
-        if (ready.isEmpty()) {
-            ready.addAll(Objects.requireNonNullElse(batches.next(), List.of()));
-        }
-        return ready.poll();
+        return files.next();
     }
 
     public boolean isReady() {
-        return !ready.isEmpty() || batches.isReady();
+        return files.isReady();
     }
 
     public long readBytes() {
         return readBytes.get();
     }
 
-    private void walk(HeldFile top, Pipeline<List<ScannedFile>> into) throws IOException {
+    private void walk(HeldFile top, Pipeline<ScannedFile> into) throws IOException {
         try (var walk = new TreeWalk(top, ""); var firstNames = new SpillMap()) {
-            for (boolean more = true; more; ) {
-                collected.add(scan(walk, firstNames));
-                more = walk.advance();
-                if (!more || collected.size() == BATCH_FILES || collectedBytes >= BATCH_BYTES) {
-                    var batch = List.copyOf(collected);
-                    collected.clear();
-                    collectedBytes = 0;
-                    into.addLater(readers.submit(() -> batch.stream().map(Supplier::get).toList()));
-                }
-            }
+            do {
+                into.addLater(scan(walk, firstNames));
+            } while (walk.advance());
         }
     }
 
-    /// Returns the part of the work that a reader does.
-    private Supplier<ScannedFile> scan(TreeWalk walk, SpillMap firstNames) {
+    private Future<ScannedFile> scan(TreeWalk walk, SpillMap firstNames) {
         var scanned = ScannedFile.newBuilder().setPath(TreePaths.bytes(walk.path()));
         try {
             var file = walk.file();
             var status = file.status();
             var origin = origin(file);
-            scanned.setFileSystem(origin.id).setIno(status.ino()).setCtimeNs(status.ctime().to(TimeUnit.NANOSECONDS));
-            var first = file.isDirectory() || status.links() < 2 ? null
-                    : firstNames.putIfAbsent(origin.id + " " + status.ino(), walk.path());
-            if (first == null && status.type() == HeldFile.REGULAR) {
-                collectedBytes += Math.min(BATCH_BYTES, status.bytes());
-                var held = walk.take();
-                return () -> read(held, origin.isCairn, scanned);
-            }
             var metadata = Metadata.of(file);
             if (origin.isCairn && status.ino() > SnapshotNodes.INO_MAX
                     && (status.mode() == Inode.S_IFCHR || status.mode() == Inode.S_IFBLK)) {
@@ -111,16 +82,21 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
                     metadata.setMode(dir.stat(status.ino()).getMode());
                 }
             }
-            scanned.setMetadata(metadata);
+            scanned.setMetadata(metadata).setFileSystem(origin.id).setIno(status.ino()).setCtimeNs(status.ctime().to(TimeUnit.NANOSECONDS));
+            var first = file.isDirectory() || status.links() < 2 ? null
+                    : firstNames.putIfAbsent(origin.id + " " + status.ino(), walk.path());
             if (first != null) {
                 scanned.setFirstName(TreePaths.bytes(first));
             } else if (file.isDirectory()) {
                 walk.enter();
+            } else if (status.type() == HeldFile.REGULAR) {
+                var held = file.duplicate();
+                return readers.submit(() -> read(held, origin.isCairn, scanned));
             }
         } catch (IOException e) {
             scanned.setUnverified(FileHandle.reason(e));
         }
-        return scanned::build;
+        return CompletableFuture.completedFuture(scanned.build());
     }
 
     private Origin origin(HeldFile file) throws IOException {
@@ -141,17 +117,14 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
     }
 
     private ScannedFile read(HeldFile file, boolean isCairn, ScannedFile.Builder scanned) {
-        try (file) {
-            scanned.setMetadata(Metadata.of(file));
-            try (var handle = new FileHandle(file.path(), FileHandle.UNCACHED)) {
-                if (isCairn && !recalls && handle.stat(0).getOfflineBlocks() > 0) {
-                    throw new IOException("it is offline; --recall reads it from its tier");
-                }
-                scanned.setDigest(ContentDigest.of(handle, file.status().bytes(), isCairn, bytes -> {
-                    readBytes.addAndGet(bytes);
-                    scanned.setReadBytes(scanned.getReadBytes() + bytes);
-                }));
+        try (file; var handle = new FileHandle(file.path(), FileHandle.UNCACHED)) {
+            if (isCairn && !recalls && handle.stat(0).getOfflineBlocks() > 0) {
+                throw new IOException("it is offline; --recall reads it from its tier");
             }
+            scanned.setDigest(ContentDigest.of(handle, file.status().bytes(), isCairn, bytes -> {
+                readBytes.addAndGet(bytes);
+                scanned.setReadBytes(scanned.getReadBytes() + bytes);
+            }));
             if (file.hasChanged()) {
                 throw new IOException("it changed while it was read");
             }
@@ -163,7 +136,7 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
 
     @Override
     public void close() throws IOException {
-        batches.close();
+        files.close();
         readers.shutdownNow();
     }
 }
