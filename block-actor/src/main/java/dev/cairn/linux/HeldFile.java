@@ -38,7 +38,11 @@ public final class HeldFile implements AutoCloseable {
     private static final int STATX_BYTES = 256;
     private static final int STATX_CTIME = 0x80;
     private static final int STATX_SIZE = 0x200;
+    private static final int STATX_MNT_ID = 0x1000;
+    private static final int HOLD = TreeCalls.O_PATH | Libc.O_NOFOLLOW | Libc.O_CLOEXEC;
     private static final MemorySegment EMPTY_PATH = Arena.global().allocateFrom("");
+    private static final ThreadLocal<MemorySegment> STATX = ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(STATX_BYTES, Long.BYTES));
+    private static final MethodHandle OPENAT = Binding.variadic("openat", 3, JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
     private static final MethodHandle LINKAT = Binding.call("linkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_INT);
     private static final MethodHandle READLINKAT = Binding.call("readlinkat", JAVA_LONG, JAVA_INT, ADDRESS, ADDRESS, JAVA_LONG);
     private static final MethodHandle CHOWN = Binding.call("chown", JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
@@ -69,11 +73,12 @@ public final class HeldFile implements AutoCloseable {
     }
 
     public static HeldFile open(Path path) throws IOException {
-        return new HeldFile(descriptor(path, 0));
+        return new HeldFile(Libc.open(FileNames.text(path), HOLD));
     }
 
-    private static int descriptor(Path path, int flags) {
-        return Libc.open(FileNames.text(path), TreeCalls.O_PATH | Libc.O_NOFOLLOW | Libc.O_CLOEXEC | flags);
+    private int holdChild(Path name, int flags) {
+        return Binding.runRepeating("openat",
+                (errno, arena) -> (int) OPENAT.invokeExact(errno, fd, TreeCalls.string(arena, FileNames.bytes(name)), HOLD | flags, 0));
     }
 
     /// Holds the same file once more. It must be no symbolic link.
@@ -83,13 +88,13 @@ public final class HeldFile implements AutoCloseable {
 
     /// Null if this directory has no such name.
     public @Nullable HeldFile child(Path name) throws IOException {
-        int child = descriptor(path().resolve(name), 0);
+        int child = holdChild(name, 0);
         return child == -Libc.ENOENT ? null : new HeldFile(child);
     }
 
     /// Unlike [#child], this triggers an automount, such as that of an NFS server's child export.
     public HeldFile childDirectory(Path name) throws IOException {
-        return new HeldFile(descriptor(path().resolve(name), Libc.O_DIRECTORY));
+        return new HeldFile(holdChild(name, Libc.O_DIRECTORY));
     }
 
     /// Makes an empty file of any type but a symbolic link in this directory. Only its maker may use it.
@@ -128,6 +133,11 @@ public final class HeldFile implements AutoCloseable {
 
     /// Unlike the device number, this tells a bind mount from its surroundings.
     public int mountId() throws IOException {
+        var answer = statx(STATX_MNT_ID);
+        if ((answer.getInt(0) & STATX_MNT_ID) != 0) {
+            return (int) answer.getLong(144);
+        }
+        // Before Linux 5.8 only this slower way exists.
         var info = Files.readString(Path.of("/proc/self/fdinfo/" + fd));
         int at = info.indexOf(':', info.indexOf("mnt_id:")) + 1;
         return Integer.parseInt(info.substring(at, info.indexOf('\n', at)).strip());
@@ -139,22 +149,23 @@ public final class HeldFile implements AutoCloseable {
 
     /// java.nio would also ask for the birth time, which costs a FUSE request for each file. The offsets are those of struct statx.
     public Status currentStatus() throws IOException {
-        return statx(Libc.STATX_BASIC_STATS);
+        return statusOf(statx(Libc.STATX_BASIC_STATS));
     }
 
     /// Since it was opened. After a read, asking for the access time too would cost a FUSE request.
     public boolean hasChanged() throws IOException {
-        var now = statx(STATX_CTIME | STATX_SIZE);
+        var now = statusOf(statx(STATX_CTIME | STATX_SIZE));
         return !now.ctime.equals(status.ctime) || now.bytes != status.bytes;
     }
 
-    private Status statx(int mask) throws IOException {
-        ByteBuffer all;
-        try (var arena = Arena.ofConfined()) {
-            var out = arena.allocate(STATX_BYTES, Long.BYTES);
-            require(Libc.statx(fd, EMPTY_PATH, Libc.AT_EMPTY_PATH, mask, out));
-            all = ByteBuffer.wrap(out.toArray(JAVA_BYTE)).order(ByteOrder.nativeOrder());
-        }
+    /// The result holds until this thread's next call.
+    private ByteBuffer statx(int mask) throws IOException {
+        var out = STATX.get();
+        require(Libc.statx(fd, EMPTY_PATH, Libc.AT_EMPTY_PATH, mask, out));
+        return out.asByteBuffer().order(ByteOrder.nativeOrder());
+    }
+
+    private static Status statusOf(ByteBuffer all) {
         return new Status(all.getChar(28), all.getLong(32), device(all, 128), all.getInt(16), all.getInt(20), all.getInt(24),
                 all.getLong(40), time(all, 64), time(all, 112), time(all, 96), device(all, 136), all.getLong(48));
     }

@@ -122,6 +122,21 @@ class OperationCostTest extends OnTwoMounts {
         assertThat(walk("find $0 -size +1", "tree", true, 0.1)).isLessThanOrEqualTo(0.1);
     }
 
+    /// OPEN, IOCTL, READ, FLUSH and RELEASE. Names that expire on a busy machine add some requests, so the cheapest attempt counts.
+    @Test
+    void a_comparison_costs_five_requests_for_each_file() throws Exception {
+        makeTree();
+        shell("cp -a $0 $1", a.resolve("tree"));
+        long fewest = Long.MAX_VALUE;
+        for (int attempt = 0; attempt < COLD_ATTEMPTS_MAX; attempt++) {
+            try (var mount = new ColdMount()) {
+                cairn(mount.at, "compare", "tree", directory.resolve("tree").toString()).orFail();
+                fewest = Math.min(fewest, fuseRequests(mount.side));
+            }
+        }
+        assertThat((double) fewest / WALKED_FILES).isLessThan(6);
+    }
+
     @Test
     void reading_a_cold_tree_of_small_files_does_not_wait_for_each_file() throws Exception {
         makeSmallFiles();

@@ -11,6 +11,7 @@ import java.io.InterruptedIOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
+import java.security.MessageDigest;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.NullMarked;
 
@@ -22,6 +23,8 @@ public final class ContentDigest {
     private static final MemorySegment ZEROS = MemorySegment.ofArray(new byte[STEP_BYTES]);
     private static final ThreadLocal<MemorySegment> BUFFER =
             ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(STEP_BYTES, Sizes.BLOCK_BYTES));
+    /// Finding the algorithm costs a third as much as hashing a small file.
+    private static final ThreadLocal<MessageDigest> WHOLE_FILE = ThreadLocal.withInitial(Digests::sha256);
 
     private ContentDigest() {}
 
@@ -34,7 +37,8 @@ public final class ContentDigest {
     }
 
     static ByteString of(FileHandle file, long size, boolean isCairn, LongConsumer readBytes) throws IOException {
-        var digest = Digests.sha256();
+        var digest = WHOLE_FILE.get();
+        digest.reset();
         var extents = isCairn && size > STEP_BYTES ? new ExtentMap(file, 0, size) : null;
         for (long offset = 0; offset < size; ) {
             if (Thread.currentThread().isInterrupted()) {

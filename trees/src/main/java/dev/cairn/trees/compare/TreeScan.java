@@ -4,6 +4,7 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
+import dev.cairn.proto.FileMetadata;
 import dev.cairn.proto.ScannedFile;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.trees.tree.FileHandle;
@@ -74,7 +75,7 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
             var file = walk.file();
             var status = file.status();
             var origin = origin(file);
-            var metadata = Metadata.of(file);
+            var metadata = Metadata.withoutXattrs(file);
             if (origin.isCairn && status.ino() > SnapshotNodes.INO_MAX
                     && (status.mode() == Inode.S_IFCHR || status.mode() == Inode.S_IFBLK)) {
                 // A snapshot shows devices with mode 000.
@@ -82,16 +83,18 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
                     metadata.setMode(dir.stat(status.ino()).getMode());
                 }
             }
-            scanned.setMetadata(metadata).setFileSystem(origin.id).setIno(status.ino()).setCtimeNs(status.ctime().to(TimeUnit.NANOSECONDS));
+            scanned.setFileSystem(origin.id).setIno(status.ino()).setCtimeNs(status.ctime().to(TimeUnit.NANOSECONDS));
             var first = file.isDirectory() || status.links() < 2 ? null
                     : firstNames.putIfAbsent(origin.id + " " + status.ino(), walk.path());
+            if (first == null && status.type() == HeldFile.REGULAR) {
+                var held = walk.take();
+                return readers.submit(() -> read(held, origin.isCairn, metadata, scanned));
+            }
+            scanned.setMetadata(metadata.addAllXattrs(Metadata.xattrs(file)));
             if (first != null) {
                 scanned.setFirstName(TreePaths.bytes(first));
             } else if (file.isDirectory()) {
                 walk.enter();
-            } else if (status.type() == HeldFile.REGULAR) {
-                var held = file.duplicate();
-                return readers.submit(() -> read(held, origin.isCairn, scanned));
             }
         } catch (IOException e) {
             scanned.setUnverified(FileHandle.reason(e));
@@ -116,22 +119,36 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
         return origin;
     }
 
-    private ScannedFile read(HeldFile file, boolean isCairn, ScannedFile.Builder scanned) {
-        try (file; var handle = new FileHandle(file.path(), FileHandle.UNCACHED)) {
-            if (isCairn && !recalls && handle.stat(0).getOfflineBlocks() > 0) {
-                throw new IOException("it is offline; --recall reads it from its tier");
-            }
-            scanned.setDigest(ContentDigest.of(handle, file.status().bytes(), isCairn, bytes -> {
-                readBytes.addAndGet(bytes);
-                scanned.setReadBytes(scanned.getReadBytes() + bytes);
-            }));
-            if (file.hasChanged()) {
+    private ScannedFile read(HeldFile file, boolean isCairn, FileMetadata.Builder metadata, ScannedFile.Builder scanned) {
+        try (file) {
+            boolean mayHaveXattrs = readContents(file, isCairn, scanned);
+            scanned.setMetadata(mayHaveXattrs ? metadata.addAllXattrs(Metadata.xattrs(file)) : metadata);
+            if (scanned.getUnverified().isEmpty() && file.hasChanged()) {
                 throw new IOException("it changed while it was read");
             }
         } catch (IOException e) {
             scanned.setUnverified(FileHandle.reason(e));
         }
         return scanned.build();
+    }
+
+    /// Returns false if the node has said that the file has no xattrs, which saves a request for their list.
+    private boolean readContents(HeldFile file, boolean isCairn, ScannedFile.Builder scanned) {
+        try (var handle = new FileHandle(file.path(), FileHandle.UNCACHED)) {
+            var stat = isCairn && !recalls ? handle.stat(0) : null;
+            if (stat != null && stat.getOfflineBlocks() > 0) {
+                throw new IOException("it is offline; --recall reads it from its tier");
+            }
+            scanned.setDigest(ContentDigest.of(handle, file.status().bytes(), isCairn, bytes -> {
+                readBytes.addAndGet(bytes);
+                scanned.setReadBytes(scanned.getReadBytes() + bytes);
+            }));
+            // The first release of Cairn tells neither the mode nor the number of xattrs.
+            return stat == null || stat.getMode() == 0 || stat.getXattrs() > 0;
+        } catch (IOException e) {
+            scanned.setUnverified(FileHandle.reason(e));
+            return true;
+        }
     }
 
     @Override

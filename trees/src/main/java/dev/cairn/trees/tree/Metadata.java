@@ -25,12 +25,12 @@ public final class Metadata {
     }
 
     /// On any file system.
-    public static FileMetadata.Builder of(HeldFile file) throws IOException {
+    public static FileMetadata.Builder withoutXattrs(HeldFile file) throws IOException {
         var status = file.status();
         var mtime = status.mtime().toInstant();
         return FileMetadata.newBuilder().setMode(status.mode()).setUid(status.uid()).setGid(status.gid()).setRdev(status.rdev())
                 .setSize(status.type() == HeldFile.REGULAR ? status.bytes() : 0)
-                .setMtimeSec(mtime.getEpochSecond()).setMtimeNsec(mtime.getNano()).addAllXattrs(xattrs(file))
+                .setMtimeSec(mtime.getEpochSecond()).setMtimeNsec(mtime.getNano())
                 .setTarget(status.type() == HeldFile.SYMLINK ? ByteString.copyFrom(file.linkTarget()) : ByteString.EMPTY);
     }
 
@@ -44,7 +44,7 @@ public final class Metadata {
                 .addAllXattrs(stat.getXattrs() == 0 ? List.of() : xattrs(file)).build();
     }
 
-    private static List<FileMetadata.Xattr> xattrs(HeldFile file) throws IOException {
+    public static List<FileMetadata.Xattr> xattrs(HeldFile file) throws IOException {
         var all = new ArrayList<FileMetadata.Xattr>();
         file.xattrs().forEach((name, value) ->
                 all.add(FileMetadata.Xattr.newBuilder().setName(TreePaths.bytes(name)).setValue(ByteString.copyFrom(value)).build()));

@@ -52,6 +52,13 @@ public final class TreeWalk implements AutoCloseable {
         return file;
     }
 
+    /// As [#file], but the caller closes the result.
+    public HeldFile take() throws IOException {
+        var taken = file();
+        file = null;
+        return taken;
+    }
+
     public HeldFile parent() {
         return levels.getLast().dir;
     }
