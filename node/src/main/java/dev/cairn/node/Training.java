@@ -202,6 +202,7 @@ final class Training {
     private void commands() {
         for (var command : List.of("sync", "df", "stat")) cairn(command, mount.toString());
         cairn("walk-inodes", "meta_seq", "0", "-1", mount.toString());
+        cairn("mirror", "status", mount.toString());
         cairn("status", "--json", "--state", state.dir().toString());
     }
 

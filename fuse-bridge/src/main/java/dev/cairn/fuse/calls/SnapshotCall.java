@@ -251,8 +251,11 @@ final class SnapshotCall implements Call {
     // ---- the files of one snapshot
 
     private void serveFile(int tag) {
-        if (buffer.opcode() == IOCTL || !calls.client.snapshots.holdsTag(tag)) request.mayWait();
-        else request.mayWaitForDevice();
+        if ((buffer.opcode() == IOCTL && Ioctls.command(buffer) != Ioctls.QUESTION) || !calls.client.snapshots.holdsTag(tag)) {
+            request.mayWait();
+        } else {
+            request.mayWaitForDevice();
+        }
         try {
             calls.client.snapshots.readTagged(tag, this::serveFile);
         } catch (Errno.Failure e) {

@@ -128,7 +128,10 @@ final class FrameRules {
     }
 
     private static void checkPath(ByteString path) throws ProtocolException {
-        require(path.isEmpty() || isCString(path, PATH_BYTES_MAX), "a path is impossible");
+        if (path.isEmpty()) {
+            return;
+        }
+        require(isCString(path, PATH_BYTES_MAX), "a path is impossible");
         for (var name : TreePaths.names(path.toString(ISO_8859_1))) {
             require(!name.isEmpty() && name.length() <= NAME_BYTES_MAX && !name.equals(".") && !name.equals(".."),
                     "a path leads out of the tree");

@@ -46,6 +46,7 @@ final class PlanApplier implements AutoCloseable {
     /// From staged files to the offset up to which they have been copied.
     private final Map<Path, Long> copied = new HashMap<>();
     private long copiedBytes;
+    private boolean hasLinks;
     private @Nullable IOException firstFailure;
     /// The directory that got the last name, and whether it passes a retention on.
     private @Nullable String lastParent;
@@ -87,12 +88,10 @@ final class PlanApplier implements AutoCloseable {
     /// They go on after a failure, so that renamed files get their names back, and one user's quota keeps no other files out.
     void attach() throws IOException {
         forEachEntry(PullObserver.Step.ATTACHING, _ -> true, (entry, path, _) -> place(entry, path));
-        forEachEntry(PullObserver.Step.ATTACHING, entry -> entry.getOrigin() == MirrorEntry.Origin.LINKED, (entry, path, _) -> {
-            try (var file = tree.open(TreePaths.text(entry.getLinkTo()), Metadata.type(entry.getMetadata()))) {
-                requireDone(file.linkAt(tree.locate(path)), path);
-            }
-            liftInheritedRetention(path);
-        });
+        if (hasLinks) {
+            forEachEntry(PullObserver.Step.ATTACHING, entry -> entry.getOrigin() == MirrorEntry.Origin.LINKED,
+                    (entry, path, _) -> link(entry, path));
+        }
         forEachEntry(PullObserver.Step.PATCHING, entry -> entry.getOrigin() != MirrorEntry.Origin.LINKED, this::update);
         if (firstFailure != null) {
             throw firstFailure;
@@ -172,11 +171,19 @@ final class PlanApplier implements AutoCloseable {
                     joinProject(path);
                 }
             }
-            case LINKED, UNRECOGNIZED -> { }
+            case LINKED -> hasLinks = true;
+            case UNRECOGNIZED -> { }
         }
         if (entry.getOrigin() == MirrorEntry.Origin.NEW || entry.getOrigin() == MirrorEntry.Origin.MOVED) {
             liftInheritedRetention(path);
         }
+    }
+
+    private void link(MirrorEntry entry, String path) throws IOException {
+        try (var file = tree.open(TreePaths.text(entry.getLinkTo()), Metadata.type(entry.getMetadata()))) {
+            requireDone(file.linkAt(tree.locate(path)), path);
+        }
+        liftInheritedRetention(path);
     }
 
     /// A mirror that was once promoted, or a source, has retained directories. An hour after a file gets a name in one, no pull could

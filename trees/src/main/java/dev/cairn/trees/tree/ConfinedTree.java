@@ -22,6 +22,8 @@ public final class ConfinedTree implements AutoCloseable {
     private final int mountId;
     private final List<String> names = new ArrayList<>();
     private final List<HeldFile> dirs = new ArrayList<>();
+    /// The path of the deepest of those directories, if it is known.
+    private @Nullable String openParent;
 
     public ConfinedTree(HeldFile top) throws IOException {
         this.top = top;
@@ -38,7 +40,11 @@ public final class ConfinedTree implements AutoCloseable {
     /// The directory that has the path's last name, or null. It stays open until the next call.
     private @Nullable HeldFile findParent(String path) throws IOException {
         requireOrdinary(top, path);
-        var wanted = TreePaths.names(TreePaths.parent(path));
+        var parent = TreePaths.parent(path);
+        if (parent.equals(openParent)) {
+            return deepest();
+        }
+        var wanted = TreePaths.names(parent);
         int shared = 0;
         while (shared < Math.min(names.size(), wanted.size()) && names.get(shared).equals(wanted.get(shared))) {
             shared++;
@@ -56,6 +62,7 @@ public final class ConfinedTree implements AutoCloseable {
             names.add(name);
             dirs.add(dir);
         }
+        openParent = parent;
         return deepest();
     }
 
@@ -130,6 +137,7 @@ public final class ConfinedTree implements AutoCloseable {
     }
 
     private void keepOpen(int depth) {
+        openParent = null;
         while (dirs.size() > depth) {
             dirs.removeLast().close();
             names.removeLast();
