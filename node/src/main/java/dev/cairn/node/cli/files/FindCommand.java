@@ -29,6 +29,7 @@ import picocli.CommandLine.Parameters;
             "  -changed-since SEQ           it changed after a SEQ from 'cairn changes'", "",
             "-print0 applies to its own branch of -o, and prints only files that match the whole expression.",
             "For an action such as -ls or -printf, end with: -print0 | find -files0-from - -maxdepth 0 ACTION", "",
+            "Like find -H, it follows a symbolic link only if that is DIR itself.",
             "The order differs from find's. It sees the volume as it was when the search began. Needs root."})
 final class FindCommand extends VolumeCommand.Printing {
     /// A request has room for this much of DIR.
