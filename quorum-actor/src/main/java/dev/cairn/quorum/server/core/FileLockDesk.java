@@ -226,8 +226,10 @@ final class FileLockDesk {
         waiters.forEach(waiter -> visitor.accept(waiter, waiter.wanted));
     }
 
-    void forEachRecalled(ObjLongConsumer<Object> visitor) {
+    /// Visits each recall and each check with the mount that has yet to answer it.
+    void forEachUnanswered(ObjLongConsumer<Object> visitor) {
         delegations.forEachRecalled(visitor);
+        checks.forEachUnanswered(visitor);
     }
 
     /// The locks and delegations of these mounts.

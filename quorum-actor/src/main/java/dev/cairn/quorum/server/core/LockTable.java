@@ -86,6 +86,8 @@ final class LockTable {
     private final BooleanSupplier alone;
     private final LongPredicate isReader;
     private final TreeMap<Id, Lock> locks = new TreeMap<>();
+    /// Has all locks with unanswered revokes, so that no tick has to go through the others.
+    private final TreeMap<Id, Lock> revoking = new TreeMap<>();
     /// Locks that came with inode numbers and nobody else has asked for yet.
     private final FreshGroups fresh = new FreshGroups();
     private final Set<Long> freshSeen = new HashSet<>();
@@ -191,7 +193,8 @@ final class LockTable {
     /// Revokes that wait for their answers, to be sent once more: the first one may have been lost with a connection.
     List<Effect> unanswered() {
         var effects = new ArrayList<Effect>();
-        for (var lock : locks.values())
+        revoking.values().removeIf(lock -> lock.revoked.isEmpty());
+        for (var lock : revoking.values())
             lock.revoked.forEach((rid, keep) -> effects.add(new Effect.Revoke(rid, lock.name, keep, lock.holders.get(rid).seq)));
         return effects;
     }
@@ -231,6 +234,7 @@ final class LockTable {
                 if (asked == keep || asked == LockMode.LOCK_NONE) continue;
                 if (hasLooked) lock.looksThenWrites++;
                 lock.revoked.put(holder.getKey(), keep);
+                revoking.put(Id.of(lock.name), lock);
                 effects.add(new Effect.Revoke(holder.getKey(), lock.name, keep, holder.getValue().seq));
             }
             // Its own answer to an earlier revoke is still on its way and would take back what is granted now.

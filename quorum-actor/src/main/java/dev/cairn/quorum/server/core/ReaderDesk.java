@@ -12,15 +12,13 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.UsersFound;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.replication.MapDesk;
-import dev.cairn.quorum.state.MountRecord;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
+import java.util.TreeMap;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
 import org.slf4j.Logger;
@@ -28,7 +26,8 @@ import org.slf4j.LoggerFactory;
 
 /// Keeps the mounts that have a client key from stopping the others. [ReaderFilter] has decided what they may ask. This desk decides
 /// how much. All waits that a key causes count in one [DutyCycle]. While that is exceeded, the key's mounts are evicted as soon as they
-/// are in the way, and it gets no new ones. All state is soft. docs/design/client-keys.md has the design.
+/// are in the way, and it gets no new ones. Halfway there, a mount that gives locks back late is paced: its requests for further locks
+/// wait. All state is soft. docs/design/client-keys.md has the design.
 @NullMarked
 final class ReaderDesk {
     static final Duration WAIT_MAX = Duration.ofSeconds(30);
@@ -43,19 +42,45 @@ final class ReaderDesk {
     private static final Duration POLLS_WITHIN = Duration.ofSeconds(5);
     /// A longer time between two ticks is a pause of the server, and no reader's fault.
     private static final Duration TICK_MAX = Duration.ofSeconds(2);
+    /// Longer than it takes to repay one wait of [#STUCK_AFTER].
+    private static final Duration PACED_MAX = Duration.ofMinutes(1);
+    /// A paced mount that keeps a lock for so long may need another one before it can give that one back.
+    private static final Duration STUCK_AFTER = Duration.ofSeconds(3);
+    private static final int PACED_REQUESTS_MAX = 256;
+
+    private enum Awaited {
+        LOCK("a lock", 0), OPEN_FILES("the list of its open files", 0), FILE_LOCKS("the list of its file locks", 0),
+        FILE_LOCK("a file lock", 1), LOCKS("the list of its locks", 1), MAP("a change of the chunk map", 1);
+
+        final String text;
+        /// From the first tick that sees the wait. An answer gets no more than that tick, but programs and timers take longer.
+        final Duration grace;
+
+        Awaited(String text, int graceSeconds) {
+            this.text = text;
+            grace = Duration.ofSeconds(graceSeconds);
+        }
+    }
 
     /// Something for which others wait. It belongs to a key and not to a mount, so two mounts cannot take turns at it.
     ///
     /// @param which tells this wait from a later one of the same kind
-    private record Wait(long firstRid, String what, Object which) {}
+    private record Wait(long firstRid, Awaited what, Object which) {}
 
     private record Obstacle(long rid, Wait blocked) {}
 
     private record Attempt(FileLock wanted, long atNanos) {}
 
+    private static final class Paced {
+        /// By their numbers.
+        final Map<Long, ServerRequest> requests = new TreeMap<>();
+        long lateAtNanos;
+        boolean isStuck;
+    }
+
     private final ServerState state;
     private final LeaseDesk leases;
-    private final LockTable locks;
+    private final LockDesk locks;
     private final FileLockDesk fileLocks;
     private final OpenFilesDesk openFiles;
     private final MapDesk maps;
@@ -70,12 +95,16 @@ final class ReaderDesk {
     private final Map<Long, Long> owedVersions = new HashMap<>();
     /// By the wanted lock without its owner, the last attempt of a writer that a reader's lock has foiled.
     private final Map<FileLock, Attempt> attempts = new HashMap<>();
-    /// Those of the last tick.
-    private Set<Wait> waits = new HashSet<>();
+    /// By rid.
+    private final Map<Long, Paced> paced = new TreeMap<>();
+    /// Those of the last tick, each with the time of the first tick that has seen it.
+    private final Map<Wait, Long> waits = new HashMap<>();
+    /// The longest since the last tick.
+    private long journalWaitNanos;
     private long tickNanos;
     private boolean hasClosedOrphan;
 
-    ReaderDesk(ServerState state, LeaseDesk leases, LockTable locks, FileLockDesk fileLocks, OpenFilesDesk openFiles, MapDesk maps,
+    ReaderDesk(ServerState state, LeaseDesk leases, LockDesk locks, FileLockDesk fileLocks, OpenFilesDesk openFiles, MapDesk maps,
             ManifestNews manifest, FormatDesk formats, ReaderQuotas quotas) {
         this.formats = formats;
         this.state = state;
@@ -109,7 +138,15 @@ final class ReaderDesk {
         if (verdict == ReaderQuotas.Verdict.EVICT) {
             evict(rid, "holds too many locks", nowNanos);
         }
-        return verdict == ReaderQuotas.Verdict.ADMIT;
+        return verdict == ReaderQuotas.Verdict.ADMIT && !holdsBack(request);
+    }
+
+    private boolean holdsBack(ServerRequest request) {
+        var mount = request.hasAcquireLock() ? paced.get(request.getRid()) : null;
+        if (mount != null && mount.requests.size() < PACED_REQUESTS_MAX) {
+            mount.requests.put(request.getRequestNr(), request);
+        }
+        return mount != null;
     }
 
     private boolean admitsMount(long rid, long nowNanos) {
@@ -133,7 +170,7 @@ final class ReaderDesk {
         if (fileLocks.inTheWay(wanted).stream().anyMatch(lock -> state.isReader(lock.getRid()))) {
             attempts.put(range, new Attempt(wanted, nowNanos));
         } else if (attempts.remove(range) != null) {
-            waits.removeIf(wait -> wait.which.equals(range));
+            waits.keySet().removeIf(wait -> wait.which.equals(range));
         }
     }
 
@@ -146,26 +183,13 @@ final class ReaderDesk {
 
     // ---- each second
 
-    /// @param revokes that have no answer yet
-    void tick(DecisionDraft draft, List<LockTable.Effect> revokes, long nowNanos) {
-        long passedNanos = Math.clamp(nowNanos - tickNanos, 0, TICK_MAX.toNanos());
-        tickNanos = nowNanos;
+    void tick(DecisionDraft draft) {
         quotas.tick();
         for (var byKey : List.of(newMounts, evictions, obstruction)) {
             byKey.keySet().removeIf(firstRid -> state.clientKeys().ofRid(firstRid).isEmpty());
         }
         owedVersions.keySet().retainAll(state.mounts().keySet());
-        attempts.values().removeIf(attempt -> nowNanos - attempt.atNanos > POLLS_WITHIN.toNanos());
-        var readers = state.mounts().values().stream().filter(mount -> mount.isReader).toList();
-        readers.stream().filter(reader -> state.clientKeys().ofRid(reader.rid).isEmpty() || formats.isTooOld(reader.rid))
-                .forEach(reader -> leases.shutOut(reader.rid));
-        var obstacles = readers.isEmpty() ? List.<Obstacle>of() : obstacles(readers, revokes);
-        // An honest reader is often in the way for a round trip, so a wait counts only from its second tick on.
-        var lasting = obstacles.stream().filter(obstacle -> waits.contains(obstacle.blocked)).toList();
-        waits = obstacles.stream().map(Obstacle::blocked).collect(Collectors.toCollection(HashSet::new));
-        lasting.stream().map(obstacle -> obstacle.blocked.firstRid).distinct().forEach(firstRid -> charge(firstRid, passedNanos, nowNanos));
-        lasting.stream().filter(obstacle -> suspension(obstacle.rid, nowNanos).isPositive()).toList()
-                .forEach(obstacle -> evict(obstacle.rid, "has kept others waiting for " + obstacle.blocked.what, nowNanos));
+        readers().stream().filter(rid -> state.clientKeys().ofRid(rid).isEmpty() || formats.isTooOld(rid)).forEach(leases::shutOut);
         if (hasClosedOrphan) {
             hasClosedOrphan = false;
             leases.heardLast().ifPresent(writer -> {
@@ -175,27 +199,82 @@ final class ReaderDesk {
         }
     }
 
-    private List<Obstacle> obstacles(List<MountRecord> readers, List<LockTable.Effect> revokes) {
+    private List<Long> readers() {
+        return state.mounts().keySet().stream().filter(state::isReader).toList();
+    }
+
+    // ---- each tick
+
+    void waitedForJournal(Duration time) {
+        journalWaitNanos = Math.max(journalWaitNanos, time.toNanos());
+    }
+
+    /// Charges each key for the time since the last tick in which it has kept others waiting.
+    void watch(DecisionDraft draft, long nowNanos) {
+        long passedNanos = Math.clamp(nowNanos - tickNanos, 0, TICK_MAX.toNanos());
+        tickNanos = nowNanos;
+        attempts.values().removeIf(attempt -> nowNanos - attempt.atNanos > POLLS_WITHIN.toNanos());
+        var readers = readers();
+        var obstacles = readers.isEmpty() ? List.<Obstacle>of() : obstacles(readers);
+        waits.keySet().retainAll(obstacles.stream().map(Obstacle::blocked).collect(Collectors.toSet()));
+        obstacles.forEach(obstacle -> waits.putIfAbsent(obstacle.blocked, nowNanos));
+        var late = obstacles.stream().filter(obstacle -> lateNanos(obstacle) > 0).toList();
+        late.stream().collect(Collectors.toMap(obstacle -> obstacle.blocked.firstRid, this::lateNanos, Math::max))
+                .forEach((firstRid, nanos) -> charge(firstRid, Math.min(nanos, passedNanos), nowNanos));
+        late.stream().filter(obstacle -> suspension(obstacle.rid, nowNanos).isPositive()).toList()
+                .forEach(obstacle -> evict(obstacle.rid, "has kept others waiting for " + obstacle.blocked.what.text, nowNanos));
+        pace(draft, late, nowNanos);
+        journalWaitNanos = 0;
+    }
+
+    /// Both the question and its answer may have waited for the journal.
+    private long lateNanos(Obstacle obstacle) {
+        return tickNanos - waits.getOrDefault(obstacle.blocked, tickNanos) - obstacle.blocked.what.grace.toNanos() - 2 * journalWaitNanos;
+    }
+
+    /// An honest mount on a slow link gives a lock back late while it reads under it. Without new locks it is soon in nobody's way.
+    private void pace(DecisionDraft draft, List<Obstacle> late, long nowNanos) {
+        for (var obstacle : late) {
+            if (obstacle.blocked.what == Awaited.LOCK) {
+                var mount = paced.computeIfAbsent(obstacle.rid, _ -> new Paced());
+                mount.lateAtNanos = nowNanos;
+                mount.isStuck |= lateNanos(obstacle) >= STUCK_AFTER.toNanos();
+            }
+        }
+        paced.keySet().removeIf(rid -> !leases.lives(rid));
+        new TreeMap<>(paced).forEach((rid, mount) -> {
+            var waited = obstruction.get(ReaderFilter.rid(rid, 0));
+            if (mount.isStuck || waited == null || !waited.isHalfUsed(nowNanos) || nowNanos - mount.lateAtNanos > PACED_MAX.toNanos()) {
+                mount.requests.values().forEach(request -> locks.acquire(draft, request, request.getAcquireLock()));
+                mount.requests.clear();
+                if (!mount.isStuck) {
+                    paced.remove(rid);
+                }
+                mount.isStuck = false;
+            }
+        });
+    }
+
+    private List<Obstacle> obstacles(List<Long> readers) {
         var found = new ArrayList<Obstacle>();
-        for (var reader : readers) {
-            long rid = reader.rid;
-            if (locks.isUnknown(rid)) {
-                add(found, rid, "the list of its locks", rid);
+        for (long rid : readers) {
+            if (locks.table().isUnknown(rid)) {
+                add(found, rid, Awaited.LOCKS, rid);
             }
             if (maps.hasSettled(rid, owedVersions.getOrDefault(rid, 0L))) {
                 owedVersions.put(rid, state.chunks().version());
             }
             if (!maps.hasSettled(rid, owedVersions.getOrDefault(rid, 0L))) {
-                add(found, rid, "a change of the chunk map", List.of(rid, owedVersions.getOrDefault(rid, 0L)));
+                add(found, rid, Awaited.MAP, List.of(rid, owedVersions.getOrDefault(rid, 0L)));
             }
         }
-        for (var effect : revokes) {
+        for (var effect : locks.table().unanswered()) {
             if (effect instanceof LockTable.Effect.Revoke revoke) {
-                add(found, revoke.rid(), "a lock", List.of(revoke.name(), revoke.seq()));
+                add(found, revoke.rid(), Awaited.LOCK, List.of(revoke.name(), revoke.seq()));
             }
         }
-        openFiles.forEachUnanswered((question, rid) -> add(found, rid, "the list of its open files", question));
-        fileLocks.forEachRecalled((delegation, rid) -> add(found, rid, "a file lock", delegation));
+        openFiles.forEachUnanswered((question, rid) -> add(found, rid, Awaited.OPEN_FILES, question));
+        fileLocks.forEachUnanswered((question, rid) -> add(found, rid, Awaited.FILE_LOCKS, question));
         fileLocks.forEachWaiting((waiter, wanted) -> addHolders(found, wanted, waiter));
         attempts.forEach((range, attempt) -> addHolders(found, attempt.wanted, range));
         return found;
@@ -203,11 +282,11 @@ final class ReaderDesk {
 
     private void addHolders(List<Obstacle> found, FileLock wanted, Object which) {
         if (!state.isReader(wanted.getRid())) {
-            fileLocks.inTheWay(wanted).stream().map(FileLock::getRid).distinct().forEach(rid -> add(found, rid, "a file lock", which));
+            fileLocks.inTheWay(wanted).stream().map(FileLock::getRid).distinct().forEach(rid -> add(found, rid, Awaited.FILE_LOCK, which));
         }
     }
 
-    private void add(List<Obstacle> found, long rid, String what, Object which) {
+    private void add(List<Obstacle> found, long rid, Awaited what, Object which) {
         if (state.isReader(rid) && leases.lives(rid)) {
             found.add(new Obstacle(rid, new Wait(ReaderFilter.rid(rid, 0), what, which)));
         }

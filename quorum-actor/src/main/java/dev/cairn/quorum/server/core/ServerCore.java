@@ -114,7 +114,7 @@ public final class ServerCore {
         mounts = new MountDesk(state, settings, clock, formats, leases, handovers, nodes, manifest, locks, horizon, fileLocks, openFiles,
                 archive, freeing, chunks);
         confirmations = new ConfirmationDesk(state, leases, handovers, nodes, mounts);
-        readers = new ReaderDesk(state, leases, lockTable, fileLocks, openFiles, chunks.maps, manifest, formats,
+        readers = new ReaderDesk(state, leases, locks, fileLocks, openFiles, chunks.maps, manifest, formats,
                 new ReaderQuotas(state, settings, lockTable, fileLocks, archive, horizon));
         clientKeys = new ClientKeyDesk(state, readers);
     }
@@ -194,6 +194,7 @@ public final class ServerCore {
     /// The server has waited so long for its journal, which is no mount's fault.
     public void waitedForJournal(Duration time) {
         cuts.extendPause(time);
+        readers.waitedForJournal(time);
     }
 
     /// For a server whose process has opened the disks itself, so that no node reports them.
@@ -321,11 +322,11 @@ public final class ServerCore {
         epochs.tick(draft);
         nodes.tick();
         leases.tick(draft, nowNanos, () -> needed(nowNanos));
+        readers.watch(draft, nowNanos);
         if (nowNanos - lastPushes > PUSH_AGAIN_NANOS) {
             lastPushes = nowNanos;
-            var revokes = lockTable.unanswered();
-            locks.carryOut(draft, revokes);
-            readers.tick(draft, revokes, nowNanos);
+            locks.carryOut(draft, lockTable.unanswered());
+            readers.tick(draft);
             clientKeys.tick(nowNanos);
             horizon.push(draft);
             cuts.push(draft);

@@ -6,177 +6,42 @@ import dev.cairn.block.Formats;
 import dev.cairn.block.TestSeeds;
 import dev.cairn.link.RandomMessages;
 import dev.cairn.link.ReaderFilter;
-import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.AwaitContents;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.ChunkMapDelta;
-import dev.cairn.proto.ClientKeyRecord;
-import dev.cairn.proto.ClientRow;
 import dev.cairn.proto.ContentsAnswer;
 import dev.cairn.proto.ContentsCame;
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.Farewell;
-import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.FindUsers;
-import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.ListWaits;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.LockMode;
-import dev.cairn.proto.LockName;
 import dev.cairn.proto.ManageClients;
 import dev.cairn.proto.Park;
 import dev.cairn.proto.RaiseFormat;
-import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.RenewLease;
-import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
-import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.StandIn;
 import dev.cairn.proto.StandInLent;
 import dev.cairn.proto.TakeWaits;
-import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.proto.VolumeHistory;
 import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.history.NewHistory;
-import dev.cairn.quorum.server.decision.Decision;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Map;
-import java.util.Set;
 import java.util.SplittableRandom;
-import java.util.function.BooleanSupplier;
 import java.util.stream.LongStream;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/// The server with a writer and a reader, whose requests pass the real filter.
-class ReaderDeskTest {
-    private static final VolumeGeometry GEOMETRY = ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V4).build();
-    private static final long KEY = 0x7000_0000_0000_0abcL;
-    private static final long SECRET = 11;
-    private static final long OPERATOR = 99;
-    private static final long WRITER = 1;
-    private static final long READER = ReaderFilter.rid(KEY, 1);
-    private static final LockName LOCK = LockName.newBuilder().setKind(LockName.Kind.INODE_GROUP).build();
-    /// The wait, and then the lease of the evicted mount.
-    private static final Duration EVICTED_WITHIN = ReaderDesk.WAIT_MAX.plusSeconds(10);
-
-    private final Map<Long, ServerReply> replies = new HashMap<>();
-    private final List<ServerMessage> pushed = new ArrayList<>();
-    private final List<ServerEvent> journal = new ArrayList<>();
-    /// These renew their leases and settle the map.
-    private final Set<Long> running = new LinkedHashSet<>();
-    private ServerState state = new ServerState();
-    private ServerCore core;
-    private long requestNr;
-    private long nowNanos;
-    private boolean readerSettles = true;
-
-    @BeforeEach
-    void start() {
-        startServer();
-        assertThat(add("render7", KEY).hasClientsReport()).isTrue();
-        register(WRITER);
-        register(READER);
-    }
-
-    private void startServer() {
-        state = ServerState.restore(state.snapshot());
-        core = new ServerCore(state, ServerSettings.DEFAULT);
-        hear(core.startTerm(GEOMETRY, 0, nowNanos));
-    }
-
-    private void hear(Decision decision) {
-        journal.addAll(decision.events());
-        for (var message : decision.sends()) {
-            if (message.hasReply()) {
-                replies.put(message.getReply().getRequestNr(), message.getReply());
-            } else {
-                pushed.add(message);
-            }
-        }
-        decision.fences().forEach(mount -> hear(core.fenced(mount.rid())));
-    }
-
-    private long send(long rid, ServerRequest.Builder body) {
-        var request = body.setProtocol(1).setFsid(GEOMETRY.getFsid()).setRid(rid).setRequestNr(++requestNr).build();
-        if (rid == ReaderFilter.rid(KEY, rid)) {
-            assertThat(ReaderFilter.refusal(request, KEY)).isEmpty();
-            request = ReaderFilter.confined(request, "render7");
-        }
-        hear(core.decide(request, nowNanos));
-        return requestNr;
-    }
-
-    private ServerReply ask(long rid, ServerRequest.Builder body) {
-        return replies.get(send(rid, body));
-    }
-
-    private ServerReply manage(ManageClients.Builder order) {
-        return ask(OPERATOR, ServerRequest.newBuilder().setManageClients(order));
-    }
-
-    private ServerReply add(String name, long id) {
-        return manage(ManageClients.newBuilder().setSecretId(SECRET).setAdd(ClientKeyRecord.newBuilder().setId(id).setName(name)));
-    }
-
-    private List<ClientRow> clients() {
-        return manage(ManageClients.newBuilder()).getClientsReport().getClientsList();
-    }
-
-    private static RegisterMount.Builder mount(long rid) {
-        return RegisterMount.newBuilder().setNodeId("n" + (int) rid).setVersion("0.8.0").setFormatMax(Formats.NEWEST).setServed(true);
-    }
-
-    private ServerReply register(long rid) {
-        running.add(rid);
-        return ask(rid, ServerRequest.newBuilder().setRegisterMount(mount(rid)));
-    }
-
-    private long acquire(long rid, LockName name, LockMode mode) {
-        return send(rid, ServerRequest.newBuilder().setAcquireLock(AcquireLock.newBuilder().setName(name).setMode(mode)));
-    }
-
-    private long lockFile(long rid, long ino, LockFile.Kind kind) {
-        return send(rid, ServerRequest.newBuilder().setLockFile(LockFile.newBuilder().setKind(kind)
-                .setLock(FileLock.newBuilder().setIno(ino).setWrite(rid == WRITER))));
-    }
-
-    private boolean park(long rid, Park.Step step) {
-        return ask(rid, ServerRequest.newBuilder().setPark(Park.newBuilder().setStep(step).setLocksAny(true))).getParked().getDone();
-    }
-
-    /// Lets time pass until the condition holds, or the time is over. Returns the time that has passed.
-    private Duration pass(Duration most, BooleanSupplier until) {
-        long beganNanos = nowNanos;
-        while (nowNanos - beganNanos < most.toNanos() && !until.getAsBoolean()) {
-            nowNanos += ServerSettings.DEFAULT.tick().toNanos();
-            for (long rid : running) {
-                send(rid, ServerRequest.newBuilder().setRenewLease(RenewLease.getDefaultInstance()));
-                if (rid != READER || readerSettles) {
-                    send(rid, ServerRequest.newBuilder().setFollowMap(FollowMap.newBuilder().setSettledVersion(state.chunks().version())));
-                }
-            }
-            hear(core.tick(nowNanos));
-        }
-        return Duration.ofNanos(nowNanos - beganNanos);
-    }
-
-    private void assertEvictedUntil(BooleanSupplier othersGoOn) {
-        assertThat(pass(EVICTED_WITHIN.multipliedBy(2), othersGoOn)).isBetween(ReaderDesk.WAIT_MAX, EVICTED_WITHIN);
-        assertThat(state.mounts().keySet()).containsExactly(WRITER);
-        assertThat(clients().getFirst().getEvictions()).isOne();
-    }
-
+class ReaderDeskTest extends ServerWithReader {
     // ---- what a reader gets
 
     @Test
@@ -349,7 +214,7 @@ class ReaderDeskTest {
         assertThat(state.mounts()).hasSize(1 + ReaderDesk.MOUNTS_OF_KEY_MAX);
         long share = ServerSettings.DEFAULT.locks() / state.mounts().size();
         assertThat(answered(LongStream.range(0, 3 * share)
-                .map(group -> acquire(READER, LOCK.toBuilder().setGroup((1L << 40) + group).build(), LockMode.LOCK_READ))))
+                .map(nr -> acquire(READER, group(nr), LockMode.LOCK_READ))))
                 .isBetween(2 * share, 2 * share + 5000);
     }
 
