@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.StandIns;
 import dev.cairn.filesystem.values.Time;
@@ -25,26 +26,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// Makes stand-ins ([RecallFiles]) for the mounts that have a client key and cannot make a file, and deletes each when its borrower no
-/// longer uses it. A borrower may claim that for ever, so a key gets only a few, and each has only one window of its file.
+/// longer uses it. A borrower may claim that for ever, so there is a [LoanBudget], and each has only one window of its file.
 @NullMarked
 public final class LentStandIns {
-    static final int LOANS_OF_KEY_MAX = 64;
-    /// All loans of a key take less than a quarter of the free space.
-    private static final long WINDOWS_IN_FREE_SPACE = 4 * LOANS_OF_KEY_MAX;
+    private static final long WINDOWS_IN_FREE_SPACE = (long) LoanBudget.PART_OF_FREE_SPACE * LoanBudget.LOANS_OF_KEY_MAX;
     /// By then the borrower has heard of a new stand-in, and says that it uses it.
     private static final Duration SWEEP_EVERY = Duration.ofSeconds(2);
     private static final Logger LOG = LoggerFactory.getLogger(LentStandIns.class);
 
     /// @param firstRid of the borrower's key
-    private record Loan(long firstRid, long sinceNanos) {}
+    private record Loan(long firstRid, long blocks, long sinceNanos) {}
 
     private final VolumeClient client;
     private final Reclaimer reclaimer;
+    private final LoanBudget budget = new LoanBudget();
     // Guarded by this, which is never held during an operation.
     /// By inode number.
     private final Map<Long, Loan> loans = new HashMap<>();
-    /// By the first rid of a key, its loans and those that are being made.
-    private final Map<Long, Integer> counts = new HashMap<>();
     private boolean sweeps;
 
     LentStandIns(VolumeClient client, Reclaimer reclaimer) {
@@ -52,20 +50,29 @@ public final class LentStandIns {
         this.reclaimer = reclaimer;
     }
 
-    /// Does not block. Beyond the key's limit there is no answer, and the server asks again.
-    public synchronized void lend(LendStandIn order) {
+    /// Does not block. Beyond the budget there is no answer, and the server asks again.
+    public void lend(LendStandIn order) {
         // The upper half of a reader's rid names its key.
         long firstRid = order.getRid() >>> Integer.SIZE << Integer.SIZE;
-        if (counts.getOrDefault(firstRid, 0) < LOANS_OF_KEY_MAX) {
-            counts.merge(firstRid, 1, Integer::sum);
+        if (budget.begin(firstRid)) {
             reclaimer.inBackground(() -> answer(order, firstRid));
         }
     }
 
     private void answer(LendStandIn order, long firstRid) {
         var answer = ContentsAnswer.newBuilder();
+        long reservedBlocks = 0;
         try {
-            answer.setStandIn(make(order));
+            var contents = contents(order);
+            int lenders = Math.max(1, order.getLenders());
+            long freeBlocks = RecallFiles.freeBlocks(client);
+            var window = RecallFiles.window(order.getBlock(), freeBlocks / lenders / WINDOWS_IN_FREE_SPACE);
+            long blocks = Math.max(0, Math.min(window.endBlock(), Extents.blocks(contents.size())) - window.firstBlock());
+            if (!budget.reserve(firstRid, blocks, freeBlocks, lenders)) {
+                return;
+            }
+            reservedBlocks = blocks;
+            answer.setStandIn(make(contents, window));
         } catch (Errno.Failure e) {
             answer.setErrno(e.errno().number());
         } catch (CommittedItems.Unreadable e) {
@@ -73,9 +80,9 @@ public final class LentStandIns {
             answer.setErrno(Errno.EIO.number());
         } finally {
             if (answer.hasStandIn()) {
-                begin(answer.getStandIn().getIno(), firstRid);
+                begin(answer.getStandIn().getIno(), new Loan(firstRid, reservedBlocks, System.nanoTime()));
             } else {
-                uncount(firstRid);
+                budget.end(firstRid, reservedBlocks);
             }
         }
         var lent = StandInLent.newBuilder().setOrder(order).setAnswer(answer);
@@ -83,25 +90,24 @@ public final class LentStandIns {
                 _ -> {}));
     }
 
-    private StandIn make(LendStandIn order) {
+    private StandIns.Contents contents(LendStandIn order) {
         var found = new StandIns.Contents[1];
         client.snapshots.read(order.getSnapshotNr(),
                 (view, _) -> found[0] = StandIns.contents(view, Attributes.get(view, order.getIno()), order.getDataVersion()));
-        var window = RecallFiles.window(client, order.getBlock(), WINDOWS_IN_FREE_SPACE);
+        return found[0];
+    }
+
+    private StandIn make(StandIns.Contents contents, StandIns.Window window) {
         var now = Time.now();
-        long ino = client.run("snapshot", Hold.ALLOCATE, null, tx -> StandIns.create(tx, found[0], window, now));
-        return StandIn.newBuilder().setIno(ino).setDataVersion(found[0].version()).setFirstBlock(window.firstBlock())
+        long ino = client.run("snapshot", Hold.ALLOCATE, null, tx -> StandIns.create(tx, contents, window, now));
+        return StandIn.newBuilder().setIno(ino).setDataVersion(contents.version()).setFirstBlock(window.firstBlock())
                 .setEndBlock(window.endBlock()).build();
     }
 
-    private synchronized void begin(long ino, long firstRid) {
+    private synchronized void begin(long ino, Loan loan) {
         reclaimer.keep(ino);
-        loans.put(ino, new Loan(firstRid, System.nanoTime()));
+        loans.put(ino, loan);
         sweepLater();
-    }
-
-    private synchronized void uncount(long firstRid) {
-        counts.compute(firstRid, (_, count) -> count == null || count == 1 ? null : count - 1);
     }
 
     private synchronized void sweepLater() {
@@ -136,7 +142,7 @@ public final class LentStandIns {
     private synchronized void end(long ino) {
         var loan = loans.remove(ino);
         if (loan != null) {
-            uncount(loan.firstRid);
+            budget.end(loan.firstRid, loan.blocks);
         }
     }
 

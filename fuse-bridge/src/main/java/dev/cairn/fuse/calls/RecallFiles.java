@@ -90,17 +90,20 @@ final class RecallFiles {
     }
 
     private Source create(StandIns.Contents contents, long first, boolean staysOffline) {
-        var window = staysOffline ? new Window(0, window(client, first, WINDOWS_IN_FREE_SPACE).endBlock()) : Window.WHOLE;
+        var window = staysOffline ? new Window(0, window(first, freeBlocks(client) / WINDOWS_IN_FREE_SPACE).endBlock()) : Window.WHOLE;
         var now = Time.now();
         long ino = client.run("snapshot", Hold.ALLOCATE, null, tx -> StandIns.create(tx, contents, Window.WHOLE, now));
         return new Source(ino, contents.version(), window);
     }
 
+    static long freeBlocks(VolumeClient client) {
+        return client.run("snapshot", Hold.READ, null, tx -> tx.space()).getData().getFree();
+    }
+
     /// The window that begins with this block's part.
-    static Window window(VolumeClient client, long block, long windowsInFreeSpace) {
-        long freeParts = client.run("snapshot", Hold.READ, null, tx -> tx.space()).getData().getFree() / PART_BLOCKS;
+    static Window window(long block, long wantedBlocks) {
         long part = block / PART_BLOCKS;
-        return new Window(part * PART_BLOCKS, (part + Math.clamp(freeParts / windowsInFreeSpace, 1, WINDOW_PARTS_MAX)) * PART_BLOCKS);
+        return new Window(part * PART_BLOCKS, (part + Math.clamp(wantedBlocks / PART_BLOCKS, 1, WINDOW_PARTS_MAX)) * PART_BLOCKS);
     }
 
     /// `gone`: a mount has taken the stand-in for the orphan of a dead one.

@@ -217,7 +217,7 @@ final class ArchiveDesk {
         var range = waiter.wanted.getRange();
         draft.send(rids.get(Math.floorMod(waiter.lender, rids.size())), ServerMessage.newBuilder().setLendStandIn(LendStandIn.newBuilder()
                 .setRid(waiter.id.rid).setWaiter(waiter.id.number).setRequestNr(nr).setSnapshotNr(waiter.snapshotNr).setIno(range.getIno())
-                .setDataVersion(waiter.wanted.getDataVersion()).setBlock(range.getFirst())));
+                .setDataVersion(waiter.wanted.getDataVersion()).setBlock(range.getFirst()).setLenders(rids.size())));
     }
 
     private void lent(DecisionDraft draft, StandInLent lent, long nowNanos) {

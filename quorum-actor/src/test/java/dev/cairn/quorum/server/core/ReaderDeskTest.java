@@ -264,6 +264,7 @@ class ReaderDeskTest extends ServerWithReader {
         send(READER, ServerRequest.newBuilder().setAwaitContents(wait));
         var orders = pushed.stream().filter(ServerMessage::hasLendStandIn).toList();
         assertThat(orders).map(ServerMessage::getRid).containsExactly(WRITER, WRITER + 1);
+        assertThat(orders.getLast().getLendStandIn().getLenders()).isEqualTo(2);
         assertThat(ask(WRITER, ServerRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(7).setMore(1)))).isNull();
 
         var answer = ContentsAnswer.newBuilder().setStandIn(StandIn.newBuilder().setIno(8)).build();
