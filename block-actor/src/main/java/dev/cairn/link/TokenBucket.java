@@ -18,6 +18,10 @@ public final class TokenBucket {
         fullAtNanos = nowNanos;
     }
 
+    public synchronized boolean isEmpty(long nowNanos) {
+        return fullAtNanos - nowNanos + nanosPerToken > burstNanos;
+    }
+
     /// Takes all of the tokens, or none.
     public synchronized boolean take(long tokens, long nowNanos) {
         long owedNanos = Math.max(0, fullAtNanos - nowNanos) + tokens * nanosPerToken;

@@ -11,6 +11,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Random;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -81,6 +82,24 @@ class ClientKeyLayoutsTest {
         Scratch.await(WITHIN, "two dead disks", () -> a.status().contains("device-out"));
         assertReaderWorks();
         assertThat(keys()).doesNotContain("evictions");
+    }
+
+    @Test
+    void an_evicted_reader_says_why_it_waits() throws IOException {
+        a.found("--device", a.disk("disk", 256 << 20));
+        mountReader(List.of(a));
+        // The holder must not close the file before its mount is back, or has ended.
+        var holder = new ProcessBuilder("flock", "-Fs", reader.mount.resolve("large").toString(), "sh", "-c", "echo; exec cat").start();
+        try {
+            assertThat(holder.getInputStream().read()).isEqualTo('\n');
+            TestVolume.run(WITHIN, Map.of(), "flock", a.mount.resolve("large").toString(), "true").orFail();
+            Scratch.eventually(() -> assertThat(reader.status()).contains("its client key has kept others waiting")
+                    .doesNotContain("start the slots"));
+            assertThat(keys()).contains("evictions for keeping others waiting: 1");
+        } finally {
+            reader.kill();
+            holder.destroy();
+        }
     }
 
     @Test

@@ -244,6 +244,7 @@ class ClientKeysTest {
         away.up().orFail();
         machines.forEach(machine -> Readers.assertRefused(machine, key, "it was revoked"));
         Scratch.await(WITHIN, "the reader's remedy", () -> reader.status().contains("write a new key to " + keyFile));
+        assertThat(reader.status()).doesNotContain("start the slots");
         addKey("render7", keyFile);
         assertSeesAChangeAtOnce();
     }

@@ -233,6 +233,12 @@ public final class ClusterWatch implements AutoCloseable {
                 .ifPresent(mount -> scrubs.look(copies().map(CopiesView::report), mount.scrubber));
     }
 
+    /// Why the server gives this node's client key no new mount, if it has said so lately.
+    public Optional<String> whyNoMount() {
+        return server.filter(heard -> System.nanoTime() - heard.atNanos < SLOW_ANSWER_WITHIN.toNanos())
+                .map(heard -> heard.seen.getWhyNoMount()).filter(why -> !why.isEmpty());
+    }
+
     public Optional<Condition> scrubOverdue() {
         return copies.filter(_ -> !volume.devices().isReader()).flatMap(last -> scrubs.overdue(last.report));
     }

@@ -108,11 +108,13 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         }
     }
 
-    public List<Condition> conditions() {
+    /// @param whyNoMount see [ClusterWatch#whyNoMount]
+    public List<Condition> conditions(Optional<String> whyNoMount) {
         var found = new ArrayList<Condition>();
         addOfSlots(found);
         volume.server().slowJournalDisks().forEach(what -> found.add(new Condition(Name.JOURNAL_SLOW, what)));
         addOfServer(volume.server().status(), found);
+        waitForServer(whyNoMount).ifPresent(found::add);
         volume.mounted().ifPresent(mount -> addOfMount(mount, found));
         if (meters.find("cairn.metadata.lost.items").gauges().stream().anyMatch(lost -> lost.value() > 0)) {
             boolean merges = volume.devices().label().format() >= Formats.V4;
@@ -203,10 +205,23 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                 .formatted(Bytes.human(space.getSnapshots() * space.getBlockBytes()));
     }
 
+    /// No slot is to blame if the others refuse this node.
+    private Optional<Condition> waitForServer(Optional<String> whyNoMount) {
+        var mounted = volume.mounted();
+        if (mounted.map(LocalMount::status).filter(status -> status.serving() || status.failure() != null).isPresent()) {
+            return Optional.empty();
+        }
+        var what = mounted.map(mount -> mount.dir().toString()).orElse("the mount") + " waits for the server";
+        var action = volume.refusedSecret().orElse(Name.SERVER_UNREACHABLE.action);
+        return whyNoMount.map(why -> new Condition(Name.SERVER_UNREACHABLE, what + ", because " + why,
+                        "wait; the node mounts by itself as soon as the server allows it. Give each machine a key of its own, "
+                                + "and hold no file locks that writers wait for"))
+                .or(() -> mounted.map(_ -> new Condition(Name.SERVER_UNREACHABLE, what, action)));
+    }
+
     private static void addOfMount(LocalMount mount, List<Condition> found) {
         var status = mount.status();
         if (status.failure() != null) found.add(new Condition(Name.MOUNT_FAILED, mount.dir() + ": " + status.failure()));
-        else if (!status.serving()) found.add(new Condition(Name.SERVER_UNREACHABLE, mount.dir() + " waits for the server"));
         mount.detached().ifPresent(what -> found.add(new Condition(Name.MOUNT_ENDED, what,
                 "wait until that ends, or end it with 'cairn down --lazy --state STATE'; then run 'cairn up --state STATE DIR'")));
         mount.losses().recent().ifPresent(what -> found.add(new Condition(Name.CHANGES_LOST, mount.dir() + ": " + what)));

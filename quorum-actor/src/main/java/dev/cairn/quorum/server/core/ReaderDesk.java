@@ -18,6 +18,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
@@ -150,16 +151,29 @@ final class ReaderDesk {
     }
 
     private boolean admitsMount(long rid, long nowNanos) {
-        if (suspension(rid, nowNanos).isPositive()) {
-            return false;
+        if (mountsOfKey(rid).size() >= MOUNTS_OF_KEY_MAX) {
+            mountsOfKey(rid).stream().filter(other -> state.isReader(other) && leases.isSilent(other, nowNanos)).forEach(leases::shutOut);
         }
-        var others = state.mounts().subMap(ReaderFilter.rid(rid, 0), true, ReaderFilter.rid(rid, -1), true).keySet();
-        if (others.size() >= MOUNTS_OF_KEY_MAX) {
-            others.stream().filter(other -> state.isReader(other) && leases.isSilent(other, nowNanos)).forEach(leases::shutOut);
-            return false;
+        return whyNoMount(rid, nowNanos).isEmpty() && newMounts
+                .computeIfAbsent(ReaderFilter.rid(rid, 0), _ -> new TokenBucket(MOUNT_EVERY, MOUNTS_AT_ONCE, nowNanos)).take(1, nowNanos);
+    }
+
+    /// Why the key of this rid gets no new mount now; empty if it gets one.
+    String whyNoMount(long rid, long nowNanos) {
+        var suspension = suspension(rid, nowNanos);
+        if (suspension.isPositive()) {
+            return "its client key has kept others waiting, and gets no new mount for %d s"
+                    .formatted(Math.ceilDiv(suspension.toMillis(), 1000));
         }
-        return newMounts.computeIfAbsent(ReaderFilter.rid(rid, 0), _ -> new TokenBucket(MOUNT_EVERY, MOUNTS_AT_ONCE, nowNanos))
-                .take(1, nowNanos);
+        if (mountsOfKey(rid).size() >= MOUNTS_OF_KEY_MAX) {
+            return "its client key has " + MOUNTS_OF_KEY_MAX + " mounts already";
+        }
+        var recent = newMounts.get(ReaderFilter.rid(rid, 0));
+        return recent != null && recent.isEmpty(nowNanos) ? "its client key has mounted too often" : "";
+    }
+
+    private Set<Long> mountsOfKey(long rid) {
+        return state.mounts().subMap(ReaderFilter.rid(rid, 0), true, ReaderFilter.rid(rid, -1), true).keySet();
     }
 
     private void noteAttempt(FileLock wanted, long nowNanos) {

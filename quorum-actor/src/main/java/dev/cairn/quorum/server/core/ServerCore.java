@@ -227,7 +227,8 @@ public final class ServerCore {
             case GET_SPACE_REPORT -> draft.reply(request, ServerReply.newBuilder().setSpaceReport(state.report()));
             case GET_TOTALS -> draft.reply(request, ServerReply.newBuilder().setTotalsRead(totals.read(request.getGetTotals())));
             case GET_MOUNTS -> draft.reply(request,
-                    ServerReply.newBuilder().setMountsSeen(mounts.seen(nowNanos).toBuilder().addAllClients(clientKeys.rows(nowNanos))));
+                    ServerReply.newBuilder().setMountsSeen(mounts.seen(nowNanos).toBuilder().addAllClients(clientKeys.rows(nowNanos))
+                            .setWhyNoMount(request.getOfReader() ? readers.whyNoMount(rid, nowNanos) : "")));
             case MANAGE_CLIENTS -> clientKeys.manage(draft, request, clock.now(nowNanos).getUnixSeconds(), nowNanos);
             case FIND_MOUNT -> draft.reply(request, ServerReply.newBuilder().setMountFound(mounts.find(draft, request.getFindMount(), nowNanos)));
             case READ_STATE -> reading.read(draft, request, request.getReadState());

@@ -210,7 +210,9 @@ class ReaderDeskTest extends ServerWithReader {
         assertThat(answered(LongStream.range(0, 2000)
                 .map(nr -> send(READER, ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(nr))))))
                 .isBetween((long) ReaderQuotas.OTHER_WAITS_MAX, ReaderQuotas.OTHER_WAITS_MAX + 100L);
+        assertThat(whyNoMount()).isEmpty();
         LongStream.range(0, 100).forEach(nr -> register(ReaderFilter.rid(KEY, 2 + nr)));
+        assertThat(whyNoMount()).contains("16 mounts already");
         assertThat(state.mounts()).hasSize(1 + ReaderDesk.MOUNTS_OF_KEY_MAX);
         long share = ServerSettings.DEFAULT.locks() / state.mounts().size();
         assertThat(answered(LongStream.range(0, 3 * share)

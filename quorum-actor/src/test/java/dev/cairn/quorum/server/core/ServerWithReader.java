@@ -9,6 +9,7 @@ import dev.cairn.proto.ClientKeyRecord;
 import dev.cairn.proto.ClientRow;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FollowMap;
+import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.LockMode;
 import dev.cairn.proto.LockName;
@@ -150,10 +151,15 @@ abstract class ServerWithReader {
         return Duration.ofNanos(nowNanos - beganNanos);
     }
 
+    String whyNoMount() {
+        return ask(READER + 999, ServerRequest.newBuilder().setGetMounts(GetMounts.getDefaultInstance())).getMountsSeen().getWhyNoMount();
+    }
+
     void assertEvictedUntil(BooleanSupplier othersGoOn) {
         assertThat(pass(EVICTED_WITHIN.multipliedBy(2), othersGoOn)).isBetween(ReaderDesk.WAIT_MAX, EVICTED_WITHIN);
         assertThat(state.mounts().keySet()).containsExactly(WRITER);
         assertThat(clients().getFirst().getEvictions()).isOne();
+        assertThat(whyNoMount()).contains("has kept others waiting");
     }
 
     static LockName group(long nr) {
