@@ -166,6 +166,9 @@ class ClientKeysTest {
         assertThat(a.mount.resolve(".snapshots/monday/note")).hasContent("before");
         Scratch.refused(reader.cairn("secret", reader.mount), "only a read-only key");
         Scratch.refused(reader.cairn("client", "add", "--read-only", "another", reader.mount), "only a read-only key");
+        var config = Files.readString(reader.state.config());
+        Scratch.refused(reader.cairn("restart", "-o", "rw", reader.mount), "is a read-only key");
+        assertThat(reader.state.config()).hasContent(config);
         TestVolume.shell("mount -i -o remount,ro '%s'".formatted(reader.mount)).orFail();
         assertSeesAChangeAtOnce();
     }

@@ -3,6 +3,7 @@ package dev.cairn.node.config;
 import dev.cairn.link.Secret;
 import dev.cairn.text.ConfigText;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HexFormat;
 import java.util.Optional;
@@ -31,10 +32,10 @@ public record ClientKey(long fsid, long id, Secret key) {
                 new Secret(HexFormat.of().parseHex(parts.group(3)))));
     }
 
-    /// Refuses a configuration that would mount with a client key, and writable.
+    /// Refuses a configuration that would mount with a client key, and writable. A start reports a missing file.
     public static void requireReadOnlyMounts(NodeConfig config) throws IOException {
-        if (config.volume() instanceof NodeConfig.Served served && read(served.secret()).isPresent()
-                && !config.mounts().stream().allMatch(NodeConfig.Mount::readOnly)) {
+        if (config.volume() instanceof NodeConfig.Served served && !config.mounts().stream().allMatch(NodeConfig.Mount::readOnly)
+                && Files.exists(served.secret()) && read(served.secret()).isPresent()) {
             throw new IOException(served.secret() + " is a read-only key, so the volume cannot be mounted writable; add the option ro");
         }
     }

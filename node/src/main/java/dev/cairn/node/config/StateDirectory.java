@@ -120,6 +120,7 @@ public record StateDirectory(Path dir) {
 
     /// Replaces `node.conf`, whole or not at all.
     public void configure(NodeConfig config) throws IOException {
+        ClientKey.requireReadOnlyMounts(config);
         FileTree.replace(config(), "node.conf.new", config.toHocon().getBytes(StandardCharsets.UTF_8));
     }
 

@@ -65,6 +65,8 @@ public record SuccessorCheck(StateDirectory state) {
         }
         VolumeFiles.require(config.volume(), state);
         ClientKey.requireReadOnlyMounts(config);
+        // An edited file takes full effect only at the next start, which would fail.
+        ClientKey.requireReadOnlyMounts(settings.wanted());
         handover.configure(config);
         state.store(state.restartNotes().getFileName().toString(), String.join("\n", settings.notes()));
     }
