@@ -35,6 +35,7 @@ import java.lang.foreign.Arena;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -162,6 +163,8 @@ class ClientKeysTest {
     void neither_a_remount_nor_a_command_gets_a_reader_further() throws IOException {
         TestVolume.shell("mount -i -o remount,rw '%s'".formatted(reader.mount)).orFail();
         assertThatThrownBy(() -> Files.delete(reader.mount.resolve("large"))).hasMessageContaining("Read-only file system");
+        assertThatThrownBy(() -> FileChannel.open(reader.mount.resolve("large"), StandardOpenOption.WRITE).close())
+                .hasMessageContaining("Read-only file system");
         assertThat(reader.cairn("snapshot", "delete", "monday", reader.mount).err()).contains("read-only");
         assertThat(a.mount.resolve(".snapshots/monday/note")).hasContent("before");
         Scratch.refused(reader.cairn("secret", reader.mount), "only a read-only key");

@@ -75,7 +75,7 @@ final class OpenCall implements Call {
     static OpenFile reply(Request request, ReadTx tx, long node, Inode inode, int flags) {
         Calls calls = request.calls;
         boolean writes = (flags & O_ACCMODE) != O_RDONLY;
-        if (writes && request.isInSnapshot()) throw Errno.EROFS.failure();
+        if (writes && (request.isInSnapshot() || calls.client.isReader())) throw Errno.EROFS.failure();
         if (writes && GuardedRemoval.hasRemoved(tx, inode)) throw Errno.ESTALE.failure();
         // A program that was removed for a flaw must not go on giving privileges. Its bits stay visible, so backups and restores keep them.
         if (request.isInSnapshot() && (flags & FMODE_EXEC) != 0 && givesPrivileges(tx, inode)) throw Errno.EACCES.failure();
