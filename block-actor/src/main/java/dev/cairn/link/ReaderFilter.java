@@ -1,8 +1,10 @@
 package dev.cairn.link;
 
+import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
+import com.google.protobuf.WireFormat;
 import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.AwaitContents;
 import dev.cairn.proto.BlockRange;
@@ -33,6 +35,8 @@ import dev.cairn.proto.ReleaseLocks;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.StopWaiting;
 import dev.cairn.proto.TotalCounts;
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -146,16 +150,32 @@ public final class ReaderFilter {
                 .map(what -> "a read-only key may not send " + what);
     }
 
+    /// Reads the message's own encoding, because reflection would cost each lock and each read several times as much.
     private static Optional<String> unlistedField(Message message) {
-        if (!message.getUnknownFields().asMap().isEmpty()) {
-            return Optional.of("a field of %s that this node does not know".formatted(message.getDescriptorForType().getName()));
+        try {
+            return unlistedField(message.getDescriptorForType(), CodedInputStream.newInstance(message.toByteArray()));
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
         }
-        for (var field : message.getAllFields().entrySet()) {
-            var found = PERMITTED.contains(field.getKey())
-                    ? parts(field).stream().map(ReaderFilter::unlistedField).flatMap(Optional::stream).findFirst()
-                    : Optional.of(message.getDescriptorForType().getName() + "." + field.getKey().getName());
-            if (found.isPresent()) {
-                return found;
+    }
+
+    private static Optional<String> unlistedField(Descriptor type, CodedInputStream encoded) throws IOException {
+        for (int tag = encoded.readTag(); tag != 0; tag = encoded.readTag()) {
+            var field = type.findFieldByNumber(WireFormat.getTagFieldNumber(tag));
+            if (field == null || WireFormat.getTagWireType(tag)
+                    != (field.isPacked() ? WireFormat.WIRETYPE_LENGTH_DELIMITED : field.getLiteType().getWireType())) {
+                return Optional.of("a field of %s that this node does not know".formatted(type.getName()));
+            }
+            if (!PERMITTED.contains(field)) {
+                return Optional.of(type.getName() + "." + field.getName());
+            }
+            if (field.getJavaType() == FieldDescriptor.JavaType.MESSAGE) {
+                var found = unlistedField(field.getMessageType(), encoded.readBytes().newCodedInput());
+                if (found.isPresent()) {
+                    return found;
+                }
+            } else {
+                encoded.skipField(tag);
             }
         }
         return Optional.empty();
@@ -276,6 +296,9 @@ public final class ReaderFilter {
     /// The message without the fields that are not listed. A mount fills in some of them whatever its key is.
     @SuppressWarnings("unchecked")
     public static <M extends Message> M stripped(M message) {
+        if (unlistedField(message).isEmpty()) {
+            return message;
+        }
         var kept = message.newBuilderForType();
         for (var field : message.getAllFields().entrySet()) {
             if (PERMITTED.contains(field.getKey())) {

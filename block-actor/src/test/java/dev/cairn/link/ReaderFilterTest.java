@@ -103,6 +103,36 @@ class ReaderFilterTest {
     }
 
     @Test
+    void a_permitted_number_with_another_type_is_refused() {
+        var other = UnknownFieldSet.newBuilder()
+                .addField(ServerRequest.RID_FIELD_NUMBER, UnknownFieldSet.Field.newBuilder().addFixed32(1).build()).build();
+        assertThat(refusal(request().setRenewLease(RenewLease.getDefaultInstance()).setUnknownFields(other))).contains("does not know");
+    }
+
+    @Test
+    void a_random_message_passes_only_if_reflection_finds_nothing_unlisted() {
+        var messages = new RandomMessages(new SplittableRandom(1));
+        for (var envelope : ENVELOPES) {
+            for (var kind : RandomMessages.kinds(envelope)) {
+                for (int i = 0; i < 50; i++) {
+                    var message = messages.mutated(ReaderFilter.stripped(messages.ofKind(envelope, kind)));
+                    assertThat(isListed(message) || ReaderFilter.refusal(message, KEY).isPresent()).as("%s", message).isTrue();
+                    assertThat(ReaderFilter.stripped(message)).matches(ReaderFilterTest::isListed);
+                }
+            }
+        }
+    }
+
+    private static boolean isListed(Object value) {
+        return switch (value) {
+            case Message message -> message.getUnknownFields().asMap().isEmpty() && message.getAllFields().entrySet().stream()
+                    .allMatch(field -> ReaderFilter.PERMITTED.contains(field.getKey()) && isListed(field.getValue()));
+            case List<?> all -> all.stream().allMatch(ReaderFilterTest::isListed);
+            default -> true;
+        };
+    }
+
+    @Test
     void no_way_leads_to_a_write_lock() {
         assertThat(refusal(request().setAcquireLock(AcquireLock.newBuilder().setMode(LockMode.LOCK_READ)))).isEmpty();
         assertThat(refusal(request().setAcquireLock(AcquireLock.newBuilder().setMode(LockMode.LOCK_WRITE)))).isNotEmpty();
