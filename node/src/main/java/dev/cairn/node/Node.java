@@ -357,7 +357,8 @@ final class Node implements ManagedNode, AutoCloseable {
         }
         var health = new VolumeHealth(open, meters);
         health.addFacts(report);
-        var conditions = new ArrayList<>(health.conditions(Optional.ofNullable(cluster).filter(_ -> wanted != null).flatMap(ClusterWatch::whyNoMount)));
+        var whyNoMount = Optional.ofNullable(cluster).filter(_ -> wanted != null).flatMap(ClusterWatch::whyNoMount);
+        var conditions = new ArrayList<>(health.conditions(whyNoMount));
         conditions.addAll(losses.missingFrom(conditions, Instant.now()));
         conditions.addAll(host.conditions());
         rebinder.map(Rebinder::conditions).ifPresent(conditions::addAll);
