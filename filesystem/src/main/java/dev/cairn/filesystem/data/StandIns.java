@@ -66,6 +66,10 @@ public final class StandIns {
         public boolean contains(long block) {
             return firstBlock <= block && block < endBlock;
         }
+
+        public long blocksOf(Contents contents) {
+            return Math.max(0, Math.min(endBlock, Extents.blocks(contents.size)) - firstBlock);
+        }
     }
 
     /// Returns the stand-in's inode number. It is an orphan, so a crash leaves nothing behind. Outside the window it has holes, so no

@@ -1,7 +1,6 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.Attributes;
-import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.StandIns;
 import dev.cairn.filesystem.values.Time;
@@ -67,7 +66,7 @@ public final class LentStandIns {
             int lenders = Math.max(1, order.getLenders());
             long freeBlocks = RecallFiles.freeBlocks(client);
             var window = RecallFiles.window(order.getBlock(), freeBlocks / lenders / WINDOWS_IN_FREE_SPACE);
-            long blocks = Math.max(0, Math.min(window.endBlock(), Extents.blocks(contents.size())) - window.firstBlock());
+            long blocks = window.blocksOf(contents);
             if (!budget.reserve(firstRid, blocks, freeBlocks, lenders)) {
                 return;
             }
