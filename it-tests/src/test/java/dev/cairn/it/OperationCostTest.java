@@ -122,9 +122,9 @@ class OperationCostTest extends OnTwoMounts {
         assertThat(walk("find $0 -size +1", "tree", true, 0.1)).isLessThanOrEqualTo(0.1);
     }
 
-    /// OPEN, IOCTL, READ, FLUSH and RELEASE. Names that expire on a busy machine add some requests, so the cheapest attempt counts.
+    /// They are OPEN, IOCTL, READ and FLUSH. Names that expire on a busy machine add some requests, so the cheapest attempt counts.
     @Test
-    void a_comparison_costs_five_requests_for_each_file() throws Exception {
+    void a_comparison_waits_for_four_requests_for_each_file() throws Exception {
         makeTree();
         shell("cp -a $0 $1", a.resolve("tree"));
         long fewest = Long.MAX_VALUE;
@@ -134,7 +134,7 @@ class OperationCostTest extends OnTwoMounts {
                 fewest = Math.min(fewest, fuseRequests(mount.side));
             }
         }
-        assertThat((double) fewest / WALKED_FILES).isLessThan(6);
+        assertThat((double) fewest / WALKED_FILES).isLessThan(5);
     }
 
     @Test
