@@ -23,7 +23,6 @@ public final class TrustedPath {
     private static final int LINKS_MAX = 40;
     private static final int TYPE_BITS = 0170000;
     private static final int SYMLINK = 0120000;
-    private static final int O_NOFOLLOW = System.getProperty("os.arch").equals("aarch64") ? 0x8000 : 0x20000;
     private static final byte[] ACL = "system.posix_acl_access".getBytes(StandardCharsets.US_ASCII);
     private static final Pattern SHELL_WORD = Pattern.compile("(?:[^\\s'\";|&<>()]|'[^']*'|\"[^\"]*\")+|>+&?");
     private static final Pattern EXPANDED = Pattern.compile("^~|[$`]");
@@ -65,7 +64,7 @@ public final class TrustedPath {
     /// As [#require], but from `top` on, whose parent may be anybody's. A descriptor keeps that directory, so `use` gets the file that
     /// has passed even if the owner of the parent renames `top` meanwhile.
     public static <T> T requireBelow(Path top, Path file, Use<T> use) throws IOException {
-        int fd = Libc.open(FileNames.text(top), TreeCalls.O_PATH | O_NOFOLLOW | Libc.O_CLOEXEC);
+        int fd = Libc.open(FileNames.text(top), TreeCalls.O_PATH | Libc.O_NOFOLLOW | Libc.O_CLOEXEC);
         if (fd < 0) {
             throw fd == -Libc.ENOENT ? new NoSuchFileException(top.toString()) : new IOException(top + ": " + Libc.reason(-fd));
         }

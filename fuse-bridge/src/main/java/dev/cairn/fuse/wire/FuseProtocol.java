@@ -2,6 +2,7 @@ package dev.cairn.fuse.wire;
 
 import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 
+import dev.cairn.linux.Libc;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteOrder;
@@ -125,7 +126,7 @@ public final class FuseProtocol {
             FOPEN_PARALLEL_DIRECT_WRITES = 1 << 6;
     // struct fuse_open_in { u32 flags, open_flags; }
     public static final int OPEN_FLAGS = 0, OPEN_BYTES = 8;
-    public static final int O_DIRECT = System.getProperty("os.arch").equals("aarch64") ? 0200000 : 040000;
+    public static final int O_DIRECT = Libc.O_DIRECT;
 
     // struct fuse_read_in and fuse_write_in { u64 fh, offset; u32 size, flags; u64 lock_owner; u32 open_flags, padding; }
     public static final int IO_HANDLE = 0, IO_OFFSET = 8, IO_SIZE = 16, IO_FLAGS = 20, IO_OPEN_FLAGS = 32, IO_BYTES = 40;
