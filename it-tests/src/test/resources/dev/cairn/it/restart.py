@@ -12,7 +12,7 @@ from pathlib import Path
 repository, commands, work, port = Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3]), sys.argv[4]
 installed, gate, in_gap = work / 'installed', work / 'gate', work / 'in-gap'
 a, b, bound = work / 'a', work / 'b', work / 'bound'
-PAGE, PATIENCE_SECONDS = 4096, 180
+PAGE, PATIENCE_SECONDS = mmap.PAGESIZE, 180
 os.environ['CAIRN_JAR'] = str(repository / 'node/target/cairn-node.jar')
 
 

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.it.TestVolume;
+import dev.cairn.linux.Libc;
 import java.lang.foreign.ValueLayout;
 import java.time.Duration;
 import java.time.Instant;
@@ -89,18 +90,19 @@ class ProcessTest extends PosixTest {
 
     @Test
     void behind_the_end_of_a_mapping_there_is_nothing() {
+        long page = Libc.pageBytes();
         int fd = kept(root.open(at("f"), O_RDWR | O_CREAT, 0600));
-        ok(root.ftruncate(fd, 4096 + 100));
-        var mapping = root.mmap(fd, 0, 3 * 4096, PROT_READ | PROT_WRITE, MAP_SHARED);
+        ok(root.ftruncate(fd, page + 100));
+        var mapping = root.mmap(fd, 0, 3 * page, PROT_READ | PROT_WRITE, MAP_SHARED);
         try {
-            assertThat(mapping.get(ValueLayout.JAVA_BYTE, 4096 + 99)).isZero();
-            assertThat(mapping.get(ValueLayout.JAVA_BYTE, 8191)).as("the rest of the last page").isZero();
-            assertThatThrownBy(() -> mapping.get(ValueLayout.JAVA_BYTE, 8192)).as("SIGBUS").isInstanceOf(InternalError.class);
-            assertThatThrownBy(() -> mapping.set(ValueLayout.JAVA_BYTE, 8192, (byte) 1)).isInstanceOf(InternalError.class);
-            ok(root.ftruncate(fd, 3 * 4096));
-            assertThat(mapping.get(ValueLayout.JAVA_BYTE, 8192)).isZero();
+            assertThat(mapping.get(ValueLayout.JAVA_BYTE, page + 99)).isZero();
+            assertThat(mapping.get(ValueLayout.JAVA_BYTE, 2 * page - 1)).as("the rest of the last page").isZero();
+            assertThatThrownBy(() -> mapping.get(ValueLayout.JAVA_BYTE, 2 * page)).as("SIGBUS").isInstanceOf(InternalError.class);
+            assertThatThrownBy(() -> mapping.set(ValueLayout.JAVA_BYTE, 2 * page, (byte) 1)).isInstanceOf(InternalError.class);
+            ok(root.ftruncate(fd, 3 * page));
+            assertThat(mapping.get(ValueLayout.JAVA_BYTE, 2 * page)).isZero();
             ok(root.ftruncate(fd, 100));
-            assertThatThrownBy(() -> mapping.get(ValueLayout.JAVA_BYTE, 4096)).isInstanceOf(InternalError.class);
+            assertThatThrownBy(() -> mapping.get(ValueLayout.JAVA_BYTE, page)).isInstanceOf(InternalError.class);
         } finally {
             root.munmap(mapping);
         }
