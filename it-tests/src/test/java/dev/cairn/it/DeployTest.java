@@ -1,7 +1,9 @@
 package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import dev.cairn.it.posix.Posix;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -99,6 +101,15 @@ class DeployTest {
                     .contains("-XX:-AOTAdapterCaching", "-XX:-AOTStubCaching");
         }
         assertThat(run(SOURCE_TREE + "./cairn status")).contains("AOTCache=", "-XX:-AOTAdapterCaching");
+    }
+
+    @Test
+    void the_commands_are_trained_without_fuse_as_in_the_build_of_an_image() {
+        assumeTrue(Posix.isRoot(), "needs root");
+        assertThat(run("""
+                mkdir dev
+                unshare -m bash -ec 'mount -t tmpfs tmpfs dev; cp -a /dev/{null,random,urandom} dev; mount --bind dev /dev
+                    "$REPOSITORY/cairn" train-commands'""")).contains("cannot open /dev/fuse");
     }
 
     @Test

@@ -90,10 +90,10 @@ final class Training {
         }
     }
 
-    /// Where nothing can be mounted `up` fails, with most of what is to be recorded behind it.
+    /// Without /dev/fuse, as while an image is built, `up` fails before it makes a volume. The cache is still worth having.
     private boolean withNodeElsewhere() {
         if (cairn("up", "--state", state.dir().toString(), "--meta-size", SIZE, "--data-size", SIZE, mount.toString())) commands();
-        return down();
+        return !state.exists() || down();
     }
 
     private boolean withNodeHere() throws IOException {
