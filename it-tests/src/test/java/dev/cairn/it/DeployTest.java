@@ -120,6 +120,18 @@ class DeployTest {
     }
 
     @Test
+    void the_native_libraries_for_arm64_are_aligned_for_pages_of_64_kib() {
+        DebianTool.assumeInstalled("readelf", "binutils");
+        DebianTool.assumeInstalled("unzip", "unzip");
+        var segments = run("""
+                set -o pipefail
+                unzip -qj "$REPOSITORY/node/target/cairn-node.jar" '*aarch*.so'
+                for file in *.so; do readelf -lW "$file" | awk -v file="$file" '$1 == "LOAD" { print file, $NF }'; done""");
+        assertThat(segments).contains("zstd", "lz4", "tcnative", "epoll");
+        assertThat(segments.lines()).allMatch(line -> line.endsWith("0000"));
+    }
+
+    @Test
     void a_package_needs_no_maintainer_and_only_warns_of_an_old_runtime() {
         var tree = SOURCE_TREE + """
                 mkdir -p deploy; cp "$REPOSITORY/deploy/package" deploy/
