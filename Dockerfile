@@ -6,7 +6,8 @@
 ARG BASE=debian:13-slim
 
 FROM $BASE AS tools
-RUN apt-get update \
+# Java's packages fail to install if a slim image has dropped this directory.
+RUN mkdir -p /usr/share/man/man1 && apt-get update \
     && apt-get install -y --no-install-recommends openjdk-25-jdk-headless maven asciidoctor binutils
 
 FROM tools AS package
