@@ -25,6 +25,7 @@ class OldKernelTest {
     @Test
     void the_real_kernel_frees_deleted_files_and_behaves_as_the_setting_does(@TempDir Path directory) {
         assumeTrue(Libc.effectiveUid() == 0 && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
+        assumeTrue(System.getProperty("os.arch").equals("amd64"), "user-mode-linux exists only for x86");
         DebianTool.assumeThere("linux.uml", "user-mode-linux");
         DebianTool.assumeThere("kmod", "kmod");
         String release = TestVolume.shell("linux.uml --version | grep -o '^[0-9]*\\.[0-9]*'").out().strip();
