@@ -28,6 +28,7 @@ final class ClientCommand extends Cairn.Group {
                 client.getAddressesCount() == 0 ? "not in use" : "in use from " + String.join(", ", client.getAddressesList()))
                 + (client.getNodesCount() == 0 ? "" : ", mounted by " + String.join(", ", client.getNodesList()))
                 + (client.getEvictions() == 0 ? "" : "; evictions for keeping others waiting: " + client.getEvictions())
+                + (client.getPaced() ? "; its calls wait for up to a minute, because it has given files back to writers late" : "")
                 + (client.getSuspendedSeconds() == 0 ? "" : "; it gets no new mount for " + client.getSuspendedSeconds() + " s");
     }
 

@@ -123,7 +123,7 @@ final class ClientKeyDesk {
                 .map(key -> ClientRow.newBuilder().setName(key.getName()).setAccess("read-only").setCreatedSec(key.getCreatedSec())
                         .addAllAddresses(addresses.getOrDefault(key.getId(), List.of()).stream().sorted().toList())
                         .addAllNodes(nodes.getOrDefault(ReaderFilter.rid(key.getId(), 0), List.of()).stream().distinct().sorted().toList())
-                        .setEvictions(readers.evictions(key.getId()))
+                        .setEvictions(readers.evictions(key.getId())).setPaced(readers.isPaced(key.getId()))
                         .setSuspendedSeconds((int) Math.ceilDiv(readers.suspension(key.getId(), nowNanos).toMillis(), 1000)).build())
                 .toList();
     }

@@ -332,6 +332,10 @@ final class ReaderDesk {
         return mount == null ? "" : mount.nodeId;
     }
 
+    boolean isPaced(long keyId) {
+        return mountsOfKey(keyId).stream().anyMatch(paced::containsKey);
+    }
+
     int evictions(long keyId) {
         return evictions.getOrDefault(ReaderFilter.rid(keyId, 0), 0);
     }

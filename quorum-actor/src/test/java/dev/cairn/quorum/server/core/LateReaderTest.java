@@ -95,6 +95,7 @@ class LateReaderTest extends ServerWithReader {
         var delays = new ArrayList<Duration>();
         var total = repeatUntilEvicted(_ -> {
             long asked = acquire(READER, group(0), LockMode.LOCK_READ);
+            assertThat(clients().getFirst().getPaced()).as("status explains a wait").isEqualTo(!replies.containsKey(asked));
             pass(ReaderDesk.WAIT_MAX, () -> replies.containsKey(asked));
             delays.add(Duration.ofMillis(delayMillis));
             handOver(asked, delays.getLast());
