@@ -164,8 +164,10 @@ public final class LinkClient implements AutoCloseable {
         var why = "no link to %s: %s".formatted(Wire.text(address), error.getMessage());
         // The same trouble again is no news.
         if (!why.equals(logged.put(address, why))) LOG.warn(why);
-        trouble = why;
         if (error instanceof LinkRefusedException) refused = new LinkRefusedException(why);
+        // A refusal says more than a dead address, so it stays the trouble until a whole round has had none.
+        if (refused != null) trouble = refused.getMessage();
+        else if (next == 0 || !wasRefused) trouble = why;
         if (next != 0) {
             connect();
             return;
@@ -173,7 +175,6 @@ public final class LinkClient implements AutoCloseable {
         // All have been tried.
         wasRefused = refused != null;
         if (refused != null) {
-            trouble = refused.getMessage();
             var waiting = current;
             current = new CompletableFuture<>();
             waiting.completeExceptionally(refused);

@@ -104,6 +104,20 @@ class LinkTest {
     }
 
     @Test
+    void a_dead_address_does_not_hide_a_refusal() throws Exception {
+        listen(0);
+        try (var dead = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+            dead.setSoTimeout(20_000);
+            client = LinkClient.start(settings(2, 1, SILENCE, services),
+                    List.of(local(server.port()), local(dead.getLocalPort()), local(dead.getLocalPort())));
+            dead.accept().close();
+            try (var _ = dead.accept()) {
+                assertThat(client.trouble().orElseThrow()).contains("wants volume");
+            }
+        }
+    }
+
+    @Test
     void an_unanswered_request_fails_with_its_link_and_the_client_connects_again() throws Exception {
         listen(0);
         int port = server.port();

@@ -188,7 +188,7 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
     private List<String> unknown(ClusterReport.Builder report) {
         var unknown = new ArrayList<String>();
         if (!serverAnswers()) {
-            unknown.add("the server does not answer: locks are unknown, and snapshots and tiers are "
+            unknown.add("the server does not answer: locks are unknown, and client keys, snapshots and tiers are "
                     + server.map(last -> "shown as they were " + Ages.text(last.age()) + " ago").orElse("unknown too"));
         }
         if (own.getSlotsCount() == 0) {

@@ -61,10 +61,12 @@ final class EventRules {
         var current = new ArrayList<>(others.stream().filter(NodeSummaries::isCurrent).toList());
         current.addFirst(own.get());
         // Clients come and go all the time. A node without a slot hears regularly only from the slots.
-        others.stream().filter(node -> node.hasSlot() || (node.getDisksCount() > 0 && own.get().hasSlot())).forEach(this::observeNode);
+        // A node that the others refuse cannot tell whether they run.
+        others.stream().filter(node -> node.hasSlot() || (node.getDisksCount() > 0 && own.get().hasSlot()))
+                .filter(node -> NodeSummaries.isCurrent(node) || !has(own.get(), Name.SECRET_REFUSED)).forEach(this::observeNode);
         current.forEach(this::observeCrash);
         observeServer(current);
-        observeConditions(current, copies.isPresent());
+        observeConditions(current, copies);
         copies.ifPresent(this::observeRebuild);
         observeScrub(own.get());
         return List.copyOf(found);
@@ -116,7 +118,7 @@ final class EventRules {
     }
 
     /// @param current this node first
-    private void observeConditions(List<NodeSummary> current, boolean knowsCopies) {
+    private void observeConditions(List<NodeSummary> current, Optional<CopiesReport> copies) {
         var present = new TreeMap<String, List<ConditionReport>>();
         for (var node : current) {
             node.getConditionsList().stream()
@@ -137,7 +139,7 @@ final class EventRules {
                 observePresent(subject, where, reports);
             } else if (state(subject).equals(ABSENT)) {
                 changing.remove(subject);
-            } else if (words.length == 1 ? seesVolume(current.getFirst()) && (knowsCopies || !ClusterConditions.isAboutCopies(words[0]))
+            } else if (words.length == 1 ? seesVolume(current.getFirst()) && isKnown(words[0], copies)
                     : current.stream().anyMatch(node -> node.getNode().equals(words[1]) && !has(node, Name.STARTING))) {
                 changeAfterHold(subject, ABSENT, event("ended", "", words[0] + " ended" + where).setCondition(words[0]));
             }
@@ -157,6 +159,13 @@ final class EventRules {
         changeAfterHold(subject, String.join(",", parts), event("began", reports.getFirst().getSeverity(), "%s %s%s: %s".formatted(name,
                 before.equals(ABSENT) ? "began" : "spread", where,
                 reports.stream().map(ConditionReport::getWhat).collect(Collectors.joining("; ")))).setCondition(name));
+    }
+
+    /// While copies are missing, the server may make no forecast for a further rebuild.
+    private static boolean isKnown(String condition, Optional<CopiesReport> copies) {
+        boolean needsForecast = condition.equals(Name.RESERVE_MISSING.text()) || condition.equals(Name.REBUILD_ROOM_LOW.text());
+        return !ClusterConditions.isAboutCopies(condition)
+                || copies.filter(report -> !needsForecast || report.getUnderprotectedBytes() == 0).isPresent();
     }
 
     private static boolean seesVolume(NodeSummary node) {

@@ -92,6 +92,24 @@ class EventRulesTest {
     }
 
     @Test
+    void a_node_that_is_refused_does_not_call_the_others_silent() {
+        raise(a, "secret-refused", "the key was revoked");
+        b.setAgeMillis(6000);
+        assertThat(during(60)).containsExactly("1000 secret-refused began on a: the key was revoked");
+    }
+
+    @Test
+    void the_lack_of_a_reserve_does_not_end_because_a_disk_dies() {
+        raise(a, "reserve-missing", "no room");
+        assertThat(during(10)).hasSize(1);
+        a.clearConditions();
+        copies = Optional.of(CopiesReport.newBuilder().setUnderprotectedBytes(1 << 20).build());
+        assertThat(during(60)).isEmpty();
+        copies = Optional.of(CopiesReport.getDefaultInstance());
+        assertThat(during(10)).containsExactly("1070 reserve-missing ended");
+    }
+
+    @Test
     void a_failover_a_crash_and_a_rebuild_are_told_once_even_across_a_restart() {
         b.setAgeMillis(6000);
         a.getSlotsBuilder(0).setHasServer(true);
