@@ -280,6 +280,12 @@ final class DeviceCommand extends Cairn.Group {
                         || (!name.isEmpty() && name.equals(device.getNode()))
                         || (path.equals(device.getPath()) && (device.getNode().isEmpty() || self.equals(device.getNode())))).toList();
                 if (named.isEmpty()) {
+                    var elsewhere = devices.stream().filter(device -> path.equals(device.getPath()))
+                            .map(device -> "device %d on %s".formatted(device.getNr(), device.getNode())).toList();
+                    if (!elsewhere.isEmpty()) {
+                        throw new CommandFailure("this machine has no device %s, but that is the path of %s; run the command there"
+                                .formatted(name, String.join(" and of ", elsewhere)));
+                    }
                     throw new CommandFailure("the volume has no device %s; 'cairn device list DIR' shows their numbers".formatted(name));
                 }
                 named.forEach(device -> numbers.add(device.getNr()));
