@@ -146,6 +146,13 @@ class ClientKeysTest {
     }
 
     @Test
+    @Order(1)
+    void the_path_of_another_machines_disk_is_refused_with_its_machine() {
+        Scratch.refused(a.cairn("device", "remove", "--dry-run", machines.getFirst().home.resolve("disk"), a.mount),
+                "that is the path of device 0 on", "run the command there");
+    }
+
+    @Test
     @Order(2)
     void a_writer_deletes_the_file_that_a_reader_has_closed_last() throws IOException {
         var file = Files.write(a.mount.resolve("doomed"), contents);
@@ -255,8 +262,54 @@ class ClientKeysTest {
         assertSeesAChangeAtOnce();
     }
 
+    /// The program reads past the page cache, so that one of its transfers is nearly always under way.
+    private Process keepReading(String file, Path stop) throws IOException {
+        var program = new ProcessBuilder("python3", "-uc", """
+                import mmap, os, sys
+                fd, buffer = os.open(sys.argv[1], os.O_DIRECT), mmap.mmap(-1, 1 << 20)
+                os.preadv(fd, [buffer], 0)
+                first = bytes(buffer)
+                print('reading')
+                while not os.path.exists(sys.argv[2]):
+                    assert os.preadv(fd, [buffer], 0) == len(first) and bytes(buffer) == first
+                """, reader.mount.resolve(file).toString(), stop.toString()).redirectError(ProcessBuilder.Redirect.INHERIT).start();
+        assertThat(program.inputReader().readLine()).isEqualTo("reading");
+        return program;
+    }
+
+    private void revokeUnderReads() {
+        a.cairn("client", "revoke", "render7", a.mount).orFail();
+        Scratch.await(WITHIN, "the refusal", () -> reader.status().contains("write a new key to " + keyFile));
+    }
+
     @Test
     @Order(7)
+    void reads_under_way_at_a_revocation_go_on_with_the_next_key_and_hold_up_no_unmount() throws Exception {
+        Files.write(a.mount.resolve("busy"), contents);
+        a.cairn("snapshot", "create", "busy", a.mount).orFail();
+        var stop = reader.home.resolve("stop");
+        var programs = List.of(keepReading("busy", stop), keepReading(".snapshots/busy/busy", stop));
+        revokeUnderReads();
+        Files.createFile(stop);
+        addKey("render7", keyFile);
+        for (var program : programs) {
+            assertThat(program.onExit()).succeedsWithin(WITHIN).extracting(Process::exitValue).isEqualTo(0);
+        }
+
+        Files.delete(stop);
+        var program = keepReading("busy", stop);
+        revokeUnderReads();
+        long beganNanos = System.nanoTime();
+        Scratch.refused(reader.cairn("down", reader.mount), "in use");
+        reader.cairn("down", "--lazy", reader.mount).orFail();
+        assertThat(Duration.ofNanos(System.nanoTime() - beganNanos)).isLessThan(Duration.ofSeconds(30));
+        assertThat(program.onExit()).succeedsWithin(WITHIN);
+        addKey("render7", keyFile);
+        Readers.mount(reader, "ro", keyFile, machines).orFail();
+    }
+
+    @Test
+    @Order(8)
     void a_new_secret_waits_for_no_reader_and_ends_its_key() throws IOException {
         var key = ClientKey.read(keyFile).orElseThrow();
         assertThat(a.cairn("secret", "--new", a.mount).orFail().out()).contains("need new ones: render7");
@@ -270,7 +323,7 @@ class ClientKeysTest {
     // ---- a client that is no mount
 
     @Test
-    @Order(8)
+    @Order(9)
     void no_message_and_no_disk_call_of_a_reader_changes_anything() throws IOException {
         var key = addKey("probe", reader.home.resolve("probe.key"));
         a.awaitSurvivesOneMachine();
@@ -297,7 +350,7 @@ class ClientKeysTest {
     }
 
     @Test
-    @Order(9)
+    @Order(10)
     void a_recovery_names_the_keys_that_it_ends_and_stops_the_former_history() throws IOException {
         var key = ClientKey.read(keyFile).orElseThrow();
         for (var machine : machines) {

@@ -245,6 +245,10 @@ public final class Calls implements RequestHandler {
 
     // ---- the end
 
+    boolean isEnding() {
+        return ending;
+    }
+
     /// Ends the waits for what other programs do.
     public void interruptAll() {
         ending = true;

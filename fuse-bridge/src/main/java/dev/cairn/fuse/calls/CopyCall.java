@@ -77,6 +77,7 @@ final class CopyCall implements Call {
         try {
             calls.prefetcher.read(Prefetcher.LIVE, plan, request.buffer.payload(), request);
         } catch (DeviceException e) {
+            if (request.readsAgainAfter(e)) return;
             throw calls.ioFailed(plan, "read", e);
         } finally {
             plan.release();

@@ -65,7 +65,9 @@ final class ReadCall implements Call {
         try {
             if (plan.bytes() > 0) calls.prefetcher.read(Prefetcher.LIVE, plan, request.buffer.payload(), request);
         } catch (DeviceException e) {
-            throw calls.ioFailed(plan, "read", e);
+            if (!request.readsAgainAfter(e)) throw calls.ioFailed(plan, "read", e);
+            planned = false;
+            read();
         }
     }
 

@@ -11,6 +11,8 @@ import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
 import static dev.cairn.fuse.wire.FuseProtocol.isOneWay;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.MountEndedException;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.prefetch.Prefetcher;
@@ -50,6 +52,7 @@ import org.slf4j.LoggerFactory;
 /// Either may leave the reply to a third thread: see [#replyAfter].
 public final class Request implements RequestHandler.Exchange, KillPriv, Prefetcher.Reader {
     private static final Logger log = LoggerFactory.getLogger(Request.class);
+    private static final int ENDED_MOUNTS_MAX = 8;
 
     public final Calls calls;
     public final RequestBuffer buffer;
@@ -69,6 +72,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
     /// The backlog has heard that it waits.
     private boolean waits;
     private Call call;
+    private int endedMounts;
     /// Not null: operations look at this snapshot instead of the live volume.
     private ReadTx snapshot;
     private WriteGate.Turn turn;
@@ -117,6 +121,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
         lossCheck.begin();
         privilegesTaken = false;
         payloadBytes = -1;
+        endedMounts = 0;
         error = whole ? null : malformed(Errno.EIO);
         try {
             return serveAndAnswer();
@@ -320,6 +325,16 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
         if (onReader && !keepsReader) keepsReader = calls.waitingReaders.tryAcquire();
         if (!keepsReader) mayWait();
         beginWait();
+    }
+
+    /// Whether a failed read should be planned again, because the node has been evicted or cut off meanwhile. The new plan waits
+    /// for the next mount, as the read would have if it had come a moment later.
+    boolean readsAgainAfter(DeviceException failure) {
+        if (!(failure instanceof MountEndedException) || calls.isEnding() || ++endedMounts > ENDED_MOUNTS_MAX) {
+            return false;
+        }
+        plan.release();
+        return true;
     }
 
     private void freeReader() {

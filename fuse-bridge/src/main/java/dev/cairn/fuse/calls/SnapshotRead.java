@@ -35,7 +35,8 @@ final class SnapshotRead {
     private final DataPlan plan;
     private final MemorySegment into;
     private final int nr;
-    private final ReadTx view;
+    /// It reads through the mount that has made it.
+    private ReadTx view;
     private final Inode inode;
     private final long offset;
     private final long end;
@@ -75,6 +76,11 @@ final class SnapshotRead {
             try {
                 transfer(nr);
             } catch (DeviceException e) {
+                if (request.readsAgainAfter(e)) {
+                    request.mayWait();
+                    view = calls.client.snapshots.open(nr);
+                    continue;
+                }
                 if (damaged) recallDamaged(e, until);
                 damaged = true;
             }
@@ -126,6 +132,9 @@ final class SnapshotRead {
             try {
                 transfer(Prefetcher.LIVE);
             } catch (DeviceException e) {
+                if (request.readsAgainAfter(e)) {
+                    return;
+                }
                 report(e);
                 throw Errno.EIO.failure();
             }

@@ -44,6 +44,7 @@ public final class LocalMount {
     private static final Duration ENDED_WITHIN = Duration.ofSeconds(90);
     /// Together with the time for the last commit it is less than TimeoutStopSec of the node's unit.
     private static final Duration STOPPED_WITHIN = Duration.ofSeconds(40);
+    private static final Duration READER_STOPPED_WITHIN = Duration.ofSeconds(2);
 
     /// Fewer requests between two summaries come from monitoring, and not from work.
     private static final int WORK_REQUESTS = 8;
@@ -189,12 +190,14 @@ public final class LocalMount {
     /// @return what has become of changes that could not be committed; empty when all is durable
     Optional<String> unmount(boolean lazy) throws IOException {
         if (overdue != null && !ended.isDone()) throw overdue;
+        // A reader has nothing to commit, and after a revocation neither the server nor a disk answers it.
+        boolean isReader = registered.mount().isReader();
         if (lazy) {
             ordered = true;
             // A session that lingers gets no further changes in, and what it has brought so far is committed.
-            if (!session.stop(STOPPED_WITHIN)) sessionEnded();
+            if (!session.stop(isReader ? READER_STOPPED_WITHIN : STOPPED_WITHIN)) sessionEnded();
         } else {
-            if (registered.mount().status().failure() == null) sync();
+            if (!isReader && registered.mount().status().failure() == null) sync();
             ordered = true;
             try {
                 session.unmount();

@@ -7,8 +7,8 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
-import dev.cairn.block.FencedException;
 import dev.cairn.block.IoPriority;
+import dev.cairn.block.MountEndedException;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
@@ -263,7 +263,7 @@ public final class ChunkIo {
     /// Returns the nanoseconds until the next step.
     long noteWait(Caller caller, String what, List<VolumeDevice> devices, long sinceNanos) throws DeviceException {
         if (ended.getAsBoolean()) {
-            throw new FencedException("the mount has ended, or was given up, while it waited for " + what);
+            throw new MountEndedException(what);
         }
         // A device is not blamed for the time that the caller has waited for something else.
         var wait = waits.merge(caller, new Wait(what, devices, sinceNanos),

@@ -5,6 +5,7 @@ import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLayer;
 import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.MountEndedException;
 import java.lang.foreign.MemorySegment;
 import java.util.concurrent.Phaser;
 
@@ -49,7 +50,9 @@ final class Lease {
     }
 
     private void await() throws DeviceException {
-        for (int seen = changes.getPhase(); !admits(); ) seen = changes.awaitAdvance(seen);
+        for (int seen = changes.getPhase(); !holds(); seen = changes.awaitAdvance(seen)) {
+            if (over) throw new MountEndedException("its lease");
+        }
     }
 
     /// The device for this mount alone. A write may have several transfers, so [ChunkIo] calls [#admits] before each.
