@@ -54,6 +54,11 @@ class BootTest {
     }
 
     @Test
+    void a_reader_that_boots_long_before_its_cluster_mounts_by_itself() throws IOException {
+        run("reader-boot.sh");
+    }
+
+    @Test
     void disks_are_found_under_other_names() throws IOException {
         run("renamed-disks.sh");
     }
