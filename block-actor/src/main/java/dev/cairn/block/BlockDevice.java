@@ -59,6 +59,11 @@ public interface BlockDevice extends AutoCloseable {
         return 1;
     }
 
+    /// Whether a [CheckedRead#speculative] read of the block at this offset would be carried out. The call does no I/O.
+    default boolean acceptsSpeculativeRead(long byteOffset) throws DeviceException {
+        return true;
+    }
+
     /// Whether [#write] would now take a part of the block at this offset, or throw [PartialBlockException]. The call does no I/O.
     default boolean acceptsPartialWrite(long byteOffset) {
         return sectorBlocks(byteOffset) == 1;

@@ -71,6 +71,11 @@ public abstract class ForwardingDevice implements BlockDevice {
     }
 
     @Override
+    public boolean acceptsSpeculativeRead(long byteOffset) throws DeviceException {
+        return device.acceptsSpeculativeRead(byteOffset);
+    }
+
+    @Override
     public boolean acceptsPartialWrite(long byteOffset) {
         return device.acceptsPartialWrite(byteOffset);
     }

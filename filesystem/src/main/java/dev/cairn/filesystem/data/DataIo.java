@@ -32,6 +32,11 @@ public final class DataIo {
         return read(plan, into, false, fileBlocks);
     }
 
+    /// Whether the device would fetch the neighbours of these blocks ahead.
+    public static boolean acceptsSpeculativeReads(DataPlan plan) throws DeviceException {
+        return plan.stored.isEmpty() || plan.device().acceptsSpeculativeRead(plan.stored.getFirst().place() * BLOCK);
+    }
+
     /// Reads [DataPlan#bytes] bytes to the start of `into`. The rest of `into` is undefined afterwards.
     /// @throws ChecksumException for the first block that is damaged in all its copies
     public static void read(DataPlan plan, MemorySegment into) throws DeviceException {

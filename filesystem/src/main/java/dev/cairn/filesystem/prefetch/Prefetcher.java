@@ -98,7 +98,7 @@ public final class Prefetcher implements AutoCloseable {
         if (file == null || file.isPending()) {
             reader.mayWaitForDevice();
         }
-        if (plan.offset() == 0 && plan.home() != 0) {
+        if (plan.offset() == 0 && plan.home() != 0 && (file != null || DataIo.acceptsSpeculativeReads(plan))) {
             file = beginFile(key, plan, reader.thread());
         }
         if (file != null && file.isPending()) {

@@ -185,6 +185,11 @@ final class ChunkReader {
         return Findings.GOOD;
     }
 
+    boolean acceptsSpeculativeRead(long byteOffset, long bytes) throws DeviceException {
+        var route = route(byteOffset, bytes);
+        return route != null && !isOnOwnDisks(route);
+    }
+
     /// On a single machine, Linux's read-ahead brings the neighbours of a small file with fewer seeks than guesses would.
     private boolean isOnOwnDisks(Route route) {
         return route.targets().stream().map(Target::device).allMatch(device -> ChunkMap.isOwned(device) && !io.open(device).isRemote());

@@ -120,6 +120,11 @@ public final class ChunkedDevice implements BlockDevice {
     }
 
     @Override
+    public boolean acceptsSpeculativeRead(long byteOffset) throws DeviceException {
+        return reader.acceptsSpeculativeRead(byteOffset, blockBytes());
+    }
+
+    @Override
     public long discardBytesAtOnce() {
         var pair = pairDevice();
         return pair != null ? pair.discardBytesAtOnce() : Long.MAX_VALUE;
