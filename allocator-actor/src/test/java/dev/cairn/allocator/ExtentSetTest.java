@@ -253,11 +253,13 @@ class ExtentSetTest {
     private static Extent fit(BitSet bits, int count, int goal) {
         if (bits.nextClearBit(goal) >= goal + count) return new Extent(goal, count);
         // The extent that holds the goal is behind it only when it starts behind it.
-        var all = extents(bits);
-        var order = new ArrayList<Extent>();
-        for (var extent : all) if (extent.start() > goal) order.add(extent);
-        order.addAll(all);
-        for (var extent : order) if (extent.count() >= count) return new Extent(extent.start(), count);
+        for (int from : new int[] {bits.nextClearBit(goal), 0}) {
+            for (int start = bits.nextSetBit(from); start >= 0; ) {
+                int end = bits.nextClearBit(start);
+                if (end - start >= count) return new Extent(start, count);
+                start = bits.nextSetBit(end);
+            }
+        }
         return null;
     }
 

@@ -20,6 +20,7 @@ import java.util.function.LongFunction;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
+import org.junit.jupiter.api.Tag;
 
 /// Programs that never rest use a device that serves in order. The seed chooses the device's speed, and the calls' sizes and depth.
 class IoSchedulerTest {
@@ -399,6 +400,7 @@ class IoSchedulerTest {
         }
     }
 
+    @Tag("slow")
     @RepeatedTest(SEEDS)
     void solid_state_disks_from_sata_to_nvme_stay_busy_and_short(RepetitionInfo run) {
         nanosPerByte = 1e3 / List.of(500, 1500, 3000, 7000).get((run.getCurrentRepetition() - 1) / 2);

@@ -89,6 +89,7 @@ class SnapshotHistoryTest {
 
     /// [ScriptedMounts] also checks that commits and merges always get their blocks, and that a replay gives the same state.
     @Tag("simulation")
+    @Tag("slow")
     @Test
     void snapshots_hold_exactly_their_blocks_and_a_full_volume_keeps_merging() {
         int made = 0;

@@ -11,6 +11,7 @@ import dev.cairn.quorum.server.decision.ServerSettings;
 import java.time.Duration;
 import java.util.List;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -64,6 +65,7 @@ class DeviceFaultsTest {
         return volume.bytesOf(Role.DATA, chunk -> chunk.isOn(SICK));
     }
 
+    @Tag("slow")
     @ParameterizedTest
     @EnumSource(names = "NONE", mode = EnumSource.Mode.EXCLUDE)
     void a_disk_that_keeps_failing_is_rebuilt_elsewhere_after_the_set_time(Fault fault) {

@@ -63,6 +63,7 @@ class LivenessSimulationTest {
     }
 
     @Tag("simulation")
+    @Tag("slow")
     @Test
     void afterOverloadAllSlotsAreInOneClusterWhoseServerStays() {
         forEachSeed(history -> {
