@@ -1,0 +1,11 @@
+const js = require('@eslint/js');
+const globals = require('globals');
+
+module.exports = [
+    js.configs.recommended,
+    {
+        languageOptions: {globals: globals.browser},
+        rules: {'eqeqeq': ['error', 'smart'], 'no-var': 'error', 'prefer-const': 'error'},
+    },
+    {ignores: ['*/src/main/**'], languageOptions: {globals: globals.node}},
+];
