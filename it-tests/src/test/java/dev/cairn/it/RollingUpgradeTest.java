@@ -54,8 +54,13 @@ class RollingUpgradeTest {
     }
 
     @Test
-    void copiesFromTheLastReleaseKeepTheirMounts() throws IOException {
+    void copiesFromVersion07KeepTheirMounts() throws IOException {
         roll(Release.V0_7, "copies");
+    }
+
+    @Test
+    void copiesFromTheLastReleaseKeepTheirMounts() throws IOException {
+        roll(Release.V0_8, "copies");
     }
 
     private static void roll(Release from, String layout) throws IOException {
