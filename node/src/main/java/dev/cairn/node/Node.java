@@ -6,6 +6,7 @@ import dev.cairn.node.admin.AdminHttp;
 import dev.cairn.node.admin.CopyOrders;
 import dev.cairn.node.admin.ManagedNode;
 import dev.cairn.node.cluster.CopiesView;
+import dev.cairn.node.cluster.Outages;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
@@ -25,6 +26,7 @@ import dev.cairn.node.restart.Restart;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.HistoryRecorder;
 import dev.cairn.node.status.NodeStatus;
+import dev.cairn.node.status.Subject;
 import dev.cairn.node.stopped.Format1Conversion;
 import dev.cairn.node.systemd.TierAgents;
 import dev.cairn.node.volume.LocalMount;
@@ -364,12 +366,14 @@ final class Node implements ManagedNode, AutoCloseable {
         rebinder.map(Rebinder::conditions).ifPresent(conditions::addAll);
         notifier.flatMap(Notifier::condition).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
-                .ifPresent(copies -> conditions.addAll(copies.conditions()));
+                .ifPresent(copies -> conditions.addAll(
+                        copies.conditions(owner -> Outages.causeOn(owner, open.summaries.nodeId(), open.summaries.all()))));
         Optional.ofNullable(cluster).flatMap(ClusterWatch::scrubOverdue).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copiesOverdue).ifPresent(conditions::add);
         Optional.ofNullable(cluster).map(ClusterWatch::tierConditions).ifPresent(conditions::addAll);
         Worker.all().stream().filter(worker -> worker.state() == Worker.State.FAILED).forEach(worker -> conditions.add(new Condition(
-                Condition.Name.TASK_FAILED, Redaction.withDetails("the task " + worker.name() + " keeps failing", worker.failure().orElseThrow()))));
+                Condition.Name.TASK_FAILED, Redaction.withDetails("the task " + worker.name() + " keeps failing", worker.failure().orElseThrow()))
+                .about(Subject.Kind.TASK.named(worker.name()))));
         var dir = wanted;
         if (dir != null && report.getMountsCount() == 0)
             conditions.add(lost ? new Condition(Condition.Name.MOUNT_ENDED, dir + " is not mounted any more") : starting(dir + " is being mounted"));
@@ -388,7 +392,7 @@ final class Node implements ManagedNode, AutoCloseable {
         var names = conditions.stream().map(found -> found.getName()).toList();
         var known = Optional.ofNullable(cluster).flatMap(ClusterWatch::copies)
                 .filter(copies -> copies.conditions().stream().allMatch(found -> names.contains(found.name().text())));
-        conditionLog.observe(conditions, known.isPresent());
+        conditionLog.observe(conditions, known.map(CopiesView::report));
         Optional.ofNullable(volume).map(open -> open.summaries).ifPresent(summaries ->
                 events.observe(summaries.nodeId(), summaries.all(), known.map(CopiesView::report), System.nanoTime(), Instant.now()));
         losses.observe(conditions, Instant.now());
@@ -437,7 +441,7 @@ final class Node implements ManagedNode, AutoCloseable {
     @Override
     public NodeReport report() {
         var watching = cluster;
-        return watching == null ? status().report() : watching.look().build();
+        return watching == null ? status().report() : events.withBeginnings(watching.look()).build();
     }
 
     @Override

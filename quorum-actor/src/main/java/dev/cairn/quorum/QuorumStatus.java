@@ -74,9 +74,10 @@ public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt ser
     }
 
     /// Slots that are there, but do not hear the journal: one that is lost now may stop the volume.
-    public Optional<String> behind() {
-        return slots.stream().filter(slot -> slot.up && !isOut(slot.slot.nr()) && slot.behind > BEHIND).findFirst()
-                .map(slot -> "slot %d at %s lacks the journal's latest %d entries".formatted(slot.slot.nr(), slot.slot.hostAndPort(), slot.behind));
+    public List<SlotTrouble> behind() {
+        return slots.stream().filter(slot -> slot.up && !isOut(slot.slot.nr()) && slot.behind > BEHIND)
+                .map(slot -> new SlotTrouble(slot.slot.nr(), SlotMark.Health.CATCHING_UP,
+                        "slot %d at %s lacks the journal's latest %d entries".formatted(slot.slot.nr(), slot.slot.hostAndPort(), slot.behind))).toList();
     }
 
     /// As [#missing], while there are too few of them to serve the volume.

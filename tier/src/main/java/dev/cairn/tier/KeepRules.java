@@ -110,26 +110,33 @@ public final class KeepRules {
                 || !next.toBuilder().setSeenSec(stored.getSeenSec()).setReachedSec(stored.getReachedSec()).build().equals(stored);
     }
 
+    /// @param setting that has been shortened, or "clock"
+    public record Announcement(String setting, String what, String remedy) {}
+
     /// What an operator has to hear, each with its remedy.
     public static List<String> announcements(KeepState state, String tier) {
-        var all = new ArrayList<String>();
+        return pending(state, tier).stream().map(one -> one.what + ": " + one.remedy).toList();
+    }
+
+    public static List<Announcement> pending(KeepState state, String tier) {
+        var all = new ArrayList<Announcement>();
         periods(state).forEach((name, period) -> {
             if (isPending(period)) {
-                all.add(("%s falls from %s to %s at %s or later: put the policy back, "
-                        + "or run 'cairn tier confirm %s DIR' to delete what is older now")
-                        .formatted(name, text(period.getInForceSec()), text(period.getWantedSec()),
-                                Instant.ofEpochSecond(period.getAnnouncedSec() + DELAY_SECONDS), tier));
+                all.add(new Announcement(name, "%s falls from %s to %s at %s or later".formatted(name, text(period.getInForceSec()),
+                        text(period.getWantedSec()), Instant.ofEpochSecond(period.getAnnouncedSec() + DELAY_SECONDS)),
+                        "put the policy back, or run 'cairn tier confirm %s DIR' to delete what is older now".formatted(tier)));
             }
         });
-        var remedy = ": correct the clock, or if it is right run 'cairn tier confirm --clock " + tier + " DIR'";
+        var remedy = "correct the clock, or if it is right run 'cairn tier confirm --clock " + tier + " DIR'";
         for (var step : state.getStepsList()) {
             if (step.getToSec() - step.getFromSec() > ANNOUNCED_STEP_SECONDS) {
-                all.add("an agent's clock went from %s to %s, and old versions expire by that a week later%s"
-                        .formatted(Instant.ofEpochSecond(step.getFromSec()), Instant.ofEpochSecond(step.getToSec()), remedy));
+                all.add(new Announcement("clock", "an agent's clock went from %s to %s, and old versions expire by that a week later"
+                        .formatted(Instant.ofEpochSecond(step.getFromSec()), Instant.ofEpochSecond(step.getToSec())), remedy));
             }
         }
         if (state.getClockIsBehind()) {
-            all.add("an agent's clock has gone back from " + Instant.ofEpochSecond(state.getReachedSec()) + ", so expiry waits" + remedy);
+            all.add(new Announcement("clock",
+                    "an agent's clock has gone back from " + Instant.ofEpochSecond(state.getReachedSec()) + ", so expiry waits", remedy));
         }
         return all;
     }

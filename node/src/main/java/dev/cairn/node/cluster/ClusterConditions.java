@@ -1,16 +1,18 @@
 package dev.cairn.node.cluster;
 
-import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.OlderReports;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ConditionReport;
-import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
@@ -37,7 +39,8 @@ public final class ClusterConditions {
     /// What a slot says about the slots, as conditions of a node that has none.
     public static List<Condition> aboutSlots(NodeSummary slot) {
         return slot.getConditionsList().stream().flatMap(found -> named(found, ABOUT_SLOTS).stream()
-                .map(name -> new Condition(name, found.getWhat(), found.getAction()))).toList();
+                .map(name -> new Condition(name, found.getWhat(), found.getAction(), OlderReports.subjects(found), found.getLastResort())))
+                .toList();
     }
 
     /// Whether this condition concerns the whole volume, so that it says nothing about the reporting node.
@@ -51,28 +54,35 @@ public final class ClusterConditions {
         return ABOUT_COPIES.stream().anyMatch(one -> one.text().equals(name));
     }
 
+    /// Whether a node shows this condition only after it has read the state of the tiers and mirrors.
+    public static boolean isAboutArchive(String name) {
+        return FROM_SERVER.stream().anyMatch(one -> one != Name.SERVER_TROUBLE && one.text().equals(name));
+    }
+
     /// The critical conditions come first, and within a severity those of this node.
-    static List<ClusterCondition> of(String self, NodeReport own, List<NodeSummary> current) {
-        var all = new LinkedHashMap<List<String>, ClusterCondition.Builder>();
-        own.getConditionsList().forEach(found -> all.putIfAbsent(key(found), row(found).addNodes(self)));
+    public static List<ClusterCondition> of(String self, List<ConditionReport> own, List<NodeSummary> current) {
+        var all = new LinkedHashMap<List<Object>, List<ClusterCondition.Builder>>();
+        own.stream().distinct().forEach(found -> add(all, found, self));
         for (var node : current) {
             for (var found : node.getConditionsList()) {
                 boolean told = named(found, ABOUT_COPIES).isPresent() || (named(found, ABOUT_SLOTS).isPresent()
-                        && own.getConditionsList().stream().anyMatch(mine -> mine.getName().equals(found.getName())));
+                        && own.stream().anyMatch(mine -> mine.getName().equals(found.getName())));
                 if (!told && !node.getNode().equals(self)) {
-                    all.computeIfAbsent(key(found), _ -> row(found)).addNodes(node.getNode());
+                    add(all, found, node.getNode());
                 }
             }
         }
-        return all.values().stream().map(ClusterCondition.Builder::build)
+        return all.values().stream().flatMap(List::stream).map(ClusterCondition.Builder::build)
                 .sorted(Comparator.comparing(condition -> !condition.getSeverity().equals("critical"))).toList();
     }
 
-    private static List<String> key(ConditionReport found) {
-        if (named(found, FROM_SERVER).isPresent()) {
-            return List.of(found.getName(), Advice.beforeCommands(found.getWhat()));
-        }
-        return List.of(found.getName(), found.getWhat(), found.getAction());
+    /// The first node that reports on a subject of the volume gives the words, in as many rows as it needs.
+    private static void add(Map<List<Object>, List<ClusterCondition.Builder>> all, ConditionReport found, String node) {
+        var labels = OlderReports.subjects(found).stream().map(Subject::label).toList();
+        var rows = all.computeIfAbsent(isShared(found.getName()) ? List.of(found.getName(), labels)
+                : List.of(found.getName(), labels, found.getWhat(), found.getAction()), _ -> new ArrayList<>());
+        rows.stream().filter(row -> !row.getNodesList().contains(node)).findFirst()
+                .ifPresentOrElse(row -> row.addNodes(node), () -> rows.add(row(found).addNodes(node)));
     }
 
     private static Optional<Name> named(ConditionReport found, Set<Name> names) {
@@ -81,6 +91,6 @@ public final class ClusterConditions {
 
     public static ClusterCondition.Builder row(ConditionReport found) {
         return ClusterCondition.newBuilder().setName(found.getName()).setSeverity(found.getSeverity()).setWhat(found.getWhat())
-                .setAction(found.getAction());
+                .setAction(found.getAction()).addAllSubjects(OlderReports.subjects(found));
     }
 }

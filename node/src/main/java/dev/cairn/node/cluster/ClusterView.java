@@ -45,7 +45,7 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
     public ClusterReport report() {
         var report = ClusterReport.newBuilder().setNode(self).setServerAnswers(serverAnswers())
                 .addAllSlots(slots()).addAllMounts(mounts());
-        ClusterConditions.of(self, own, current().toList())
+        ClusterConditions.of(self, own.getConditionsList(), current().toList())
                 .forEach(found -> report.addConditions(withStarts(found, report.getSlotsList())));
         report.addAllNodes(nodes(report));
         server.map(ServerAnswer::seen).filter(MountsSeen::hasSnapshots).map(MountsSeen::getSnapshots).ifPresent(report::setSnapshots);

@@ -7,6 +7,9 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.feed.Listing;
 import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.Subject;
+import dev.cairn.node.status.Subject.Cause;
 import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.MirrorSummary;
 import dev.cairn.transaction.items.Items;
@@ -41,14 +44,25 @@ public final class CommittedMirrors {
     }
 
     public static List<Condition> conditions(List<MirrorSummary> mirrors) {
-        var behind = mirrors.stream().filter(MirrorRules::isBehind).map(mirror -> new Condition(Condition.Name.MIRROR_BEHIND,
-                "mirror %s %s this volume %s".formatted(mirror.getName(), mirror.getRole().equals("source") ? "of" : "on",
-                        mirror.getMomentInFuture() ? "has its last pull in the future, so a clock is or was wrong"
-                                : mirror.getSkippedFiles() > 0 ? "lacks files that the source cannot read"
-                                : mirror.getMomentSec() == 0 ? "has not finished its first pull"
-                                : "has no changes since " + Instant.ofEpochSecond(mirror.getMomentSec()))));
-        var uncompared = mirrors.stream().filter(MirrorSummary::getUncompared).map(mirror -> new Condition(Condition.Name.MIRROR_UNCOMPARED,
-                "mirror %s on this volume may have wrong bytes from the pulls of version 0.7".formatted(mirror.getName())));
+        var behind = mirrors.stream().filter(MirrorRules::isBehind).map(CommittedMirrors::behind);
+        var uncompared = mirrors.stream().filter(MirrorSummary::getUncompared).map(mirror ->
+                condition(Name.MIRROR_UNCOMPARED, mirror, Cause.UNKNOWN, "may have wrong bytes from the pulls of version 0.7"));
         return Stream.concat(behind, uncompared).toList();
+    }
+
+    private static Condition behind(MirrorSummary mirror) {
+        if (mirror.getMomentInFuture()) {
+            return condition(Name.MIRROR_BEHIND, mirror, Cause.WRONG_CLOCK, "has its last pull in the future, so a clock is or was wrong");
+        }
+        if (mirror.getSkippedFiles() > 0) {
+            return condition(Name.MIRROR_BEHIND, mirror, Cause.UNREADABLE_FILES, "lacks files that the source cannot read");
+        }
+        return condition(Name.MIRROR_BEHIND, mirror, Cause.LATE, mirror.getMomentSec() == 0 ? "has not finished its first pull"
+                : "has no changes since " + Instant.ofEpochSecond(mirror.getMomentSec()));
+    }
+
+    private static Condition condition(Name name, MirrorSummary mirror, Cause cause, String predicate) {
+        var what = "mirror %s %s this volume %s".formatted(mirror.getName(), mirror.getRole().equals("source") ? "of" : "on", predicate);
+        return new Condition(name, what).about(Subject.Kind.MIRROR.named(mirror.getName()).because(cause));
     }
 }

@@ -3,8 +3,11 @@ package dev.cairn.node.cluster;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.Subject;
+import dev.cairn.node.status.Subject.Cause;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
+import dev.cairn.proto.ConditionSubject;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.VolumeDevice;
@@ -17,10 +20,12 @@ import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.function.Function;
-import java.util.stream.Collectors;
 
 /// Turns the server's report about devices and copies into what operators read: what the volume survives, what would improve that, and
 /// the conditions.
@@ -29,7 +34,8 @@ public sealed class CopiesView permits PairView {
     private static final Duration BAD_BLOCKS_FOR = Duration.ofDays(1);
     /// A device begins out, and comes in within a second or two.
     private static final Duration ADDED_WITHIN = Duration.ofSeconds(30);
-    private static final int DEVICES_NAMED_MAX = 4;
+    /// The server may notice a machine's death before its last summary is stale.
+    private static final Duration SILENCE_KNOWN_AFTER = Duration.ofSeconds(10);
     private static final List<String> NUMBERS = List.of("one", "two", "three", "four", "five", "six", "seven");
 
     private final CopiesReport report;
@@ -304,12 +310,18 @@ public sealed class CopiesView permits PairView {
 
     // ---- conditions
 
-    /// Every device has at least its number here, because a notification tells a further failure by it.
+    private static Subject subject(CopiesReport.Device found) {
+        return Subject.Kind.DEVICE.named(found.getDevice().getNr()).on(found.getDevice().getNodeId());
+    }
+
+    private static List<Subject> subjects(List<CopiesReport.Device> devices) {
+        return devices.stream().map(CopiesView::subject).toList();
+    }
+
     private static String named(List<CopiesReport.Device> devices, Function<CopiesReport.Device, String> remark) {
-        return devices.stream().limit(DEVICES_NAMED_MAX).map(found -> "device " + found.getDevice().getNr()
-                        + (ChunkMap.isOwned(found.getDevice()) ? " on " + found.getDevice().getNodeId() : "") + remark.apply(found))
-                .collect(Collectors.joining(", ")) + devices.stream().skip(DEVICES_NAMED_MAX)
-                .map(found -> ", device " + found.getDevice().getNr()).collect(Collectors.joining());
+        var remarks = new LinkedHashMap<ConditionSubject, String>();
+        devices.forEach(found -> remarks.put(subject(found).message(), remark.apply(found)));
+        return Subject.sentence(List.copyOf(remarks.keySet()), remarks::get, remarks::get);
     }
 
     /// Whether devices are out, and all of them are this node's.
@@ -318,8 +330,15 @@ public sealed class CopiesView permits PairView {
                 .map(VolumeDevice::getNodeId).distinct().toList().equals(List.of(node));
     }
 
-    /// Each name stands at most once.
+    /// For a reader who knows nothing of the machines.
     public List<Condition> conditions() {
+        return conditions(_ -> Cause.UNKNOWN);
+    }
+
+    /// Each name stands at most once.
+    ///
+    /// @param causeOn why a disk of the given node would be out: see [Outages#causeOn]
+    public List<Condition> conditions(Function<String, Cause> causeOn) {
         var found = new ArrayList<Condition>();
         if (report.getUnreachableBytes() > 0) {
             found.add(new Condition(Name.COPIES_UNREACHABLE, "%s of %s are on devices that are out, so reading that waits"
@@ -327,13 +346,11 @@ public sealed class CopiesView permits PairView {
         }
         if (unreadableBytes() > 0) {
             found.add(new Condition(Name.DATA_UNREADABLE, "repair has gone round blocks that cannot be read from their last copy: "
-                    + named(unreadable(), one -> " (%s of %s)".formatted(Bytes.human(one.getUnreadableBytes()), row(one).getPath()))));
+                    + named(unreadable(), one -> "%s of %s".formatted(Bytes.human(one.getUnreadableBytes()), row(one).getPath())))
+                    .about(subjects(unreadable())));
         }
         if (!out().isEmpty()) {
-            boolean recovered = out().stream().anyMatch(one -> one.getDevice().hasRecoveredAt());
-            found.add(new Condition(Name.DEVICE_OUT, "out: " + named(out(), this::whyOut), !recovered ? Name.DEVICE_OUT.action
-                    : "the volume was recovered without that machine, so do not start its node as it was: let it join with a token of "
-                            + "'cairn invite DIR'; if the disk is dead, run 'cairn device remove NR DIR'"));
+            found.add(deviceOut(causeOn));
         }
         if (report.getUnderprotectedBytes() > 0) {
             found.add(tooFewCopies());
@@ -343,7 +360,7 @@ public sealed class CopiesView permits PairView {
         if (stalled.compareTo(STALLED_AFTER) >= 0 || !troubled.isEmpty()) {
             var what = stalled.compareTo(STALLED_AFTER) >= 0 ? "repair has copied nothing for " + Ages.text(stalled) : "repair fails";
             found.add(new Condition(Name.REPAIR_STALLED, "%s, with %s left".formatted(what, Bytes.human(report.getRepairBytesLeft()))
-                    + (troubled.isEmpty() ? "" : ": " + named(troubled, device -> " (" + device.getTrouble() + ")"))));
+                    + (troubled.isEmpty() ? "" : ": " + named(troubled, CopiesReport.Device::getTrouble))).about(subjects(troubled)));
         }
         // A device that is out has its own condition.
         if (report.hasUnconvertedBytes() && report.getConversionWait() != CopiesReport.ConversionWait.FOR_NOTHING && out().isEmpty()) {
@@ -354,9 +371,10 @@ public sealed class CopiesView permits PairView {
         var bad = report.getDevicesList().stream().filter(device -> device.getDevice().getBadBlocks() > 0
                 && nowSeconds - device.getDevice().getLastBadUnixSeconds() < BAD_BLOCKS_FOR.toSeconds()).toList();
         if (!bad.isEmpty()) {
-            found.add(new Condition(Name.BAD_BLOCKS, "bad blocks were found: " + named(bad, device -> " (%d so far, %s)".formatted(
+            found.add(new Condition(Name.BAD_BLOCKS, "bad blocks were found: " + named(bad, device -> "%d so far, %s".formatted(
                     device.getDevice().getBadBlocks(),
-                    device.getMissingBytes() == 0 ? "healed" : Bytes.human(device.getMissingBytes()) + " still to be rewritten"))));
+                    device.getMissingBytes() == 0 ? "healed" : Bytes.human(device.getMissingBytes()) + " still to be rewritten")))
+                    .about(subjects(bad)));
         }
         return found;
     }
@@ -369,37 +387,61 @@ public sealed class CopiesView permits PairView {
     private Condition tooFewCopies() {
         var what = "too few copies of " + Bytes.human(report.getUnderprotectedBytes());
         if (!report.getLacksRoom()) {
-            return new Condition(Name.TOO_FEW_COPIES, what, remedyWithRoom());
+            return lackOfDisks().map(remedy -> tooFewCopies(Cause.TOO_FEW_DISKS, what, remedy))
+                    .orElseGet(() -> tooFewCopies(Cause.REPAIRING, what, Name.TOO_FEW_COPIES.action));
         }
         if (compactionMakesRoom()) {
-            return new Condition(Name.TOO_FEW_COPIES, what + "; compaction is making room for more");
+            return tooFewCopies(Cause.REPAIRING, what + "; compaction is making room for more", Name.TOO_FEW_COPIES.action);
         }
         var makeRoom = "add a device with 'cairn device add PATH DIR'%s, or delete snapshots and files"
                 .formatted(machinesWithDisks() < 2 || code().hasParity() ? "" : " on another machine than the copies have");
         if (report.getRebuildShortfallBytes() == 0) {
-            return new Condition(Name.TOO_FEW_COPIES, what + ", and no room for more", makeRoom);
+            return tooFewCopies(Cause.NO_ROOM, what + ", and no room for more", makeRoom);
         }
-        return new Condition(Name.TOO_FEW_COPIES, "%s, and no room for more: the rebuild lacks %s, and leaves the free space to writers"
+        return tooFewCopies(Cause.NO_ROOM, "%s, and no room for more: the rebuild lacks %s, and leaves the free space to writers"
                 .formatted(what, Bytes.human(report.getRebuildShortfallBytes())), "bring back the devices that are out, " + makeRoom);
     }
 
+    private static Condition tooFewCopies(Cause cause, String what, String action) {
+        return new Condition(Name.TOO_FEW_COPIES, what, action).about(Subject.WHOLE.because(cause));
+    }
+
     /// No repair completes a stripe on fewer disks than it has fragments.
-    private String remedyWithRoom() {
+    private Optional<String> lackOfDisks() {
         var working = report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(Availability::isIn).toList();
         if (!code().hasParity() || new Spread(working, report.getPolicy(), nowSeconds).usableDrives() >= code().width()) {
-            return Name.TOO_FEW_COPIES.action;
+            return Optional.empty();
         }
         var away = report.getDevicesList().stream()
                 .filter(found -> Availability.isOut(found.getDevice()) && !Removal.of(found.getDevice()).mayLowerProtection()).toList();
-        return "%s needs %d working disks: %sadd disks with 'cairn device add PATH DIR'"
-                .formatted(code(), code().width(), away.isEmpty() ? "" : "bring back " + named(away, _ -> "") + ", or ");
+        return Optional.of("%s needs %d working disks: %sadd disks with 'cairn device add PATH DIR'"
+                .formatted(code(), code().width(), away.isEmpty() ? "" : "bring back " + named(away, _ -> "") + ", or "));
     }
 
-    private String whyOut(CopiesReport.Device found) {
+    /// The disk that went out last comes first, because it is the news.
+    private Condition deviceOut(Function<String, Cause> causeOn) {
+        var subjects = new ArrayList<Subject>();
+        var devices = new LinkedHashMap<ConditionSubject, CopiesReport.Device>();
+        for (var found : out().stream().sorted(Comparator.comparingLong(one -> secondsOut(one.getDevice()))).toList()) {
+            var cause = found.getDevice().hasRecoveredAt() ? Cause.LEFT_BEHIND : causeOn.apply(found.getDevice().getNodeId());
+            boolean isTooEarly = cause == Cause.FAILED && Math.abs(secondsOut(found.getDevice())) < SILENCE_KNOWN_AFTER.toSeconds();
+            subjects.add(subject(found).because(isTooEarly ? Cause.UNKNOWN : cause));
+            devices.put(subjects.getLast().message(), found);
+        }
+        var what = Subject.sentence(List.copyOf(devices.keySet()),
+                one -> List.of(one.getCause(), devices.get(one).getDevice().getWhyOut(), devices.get(one).getPlacedBytes() == 0),
+                one -> whyOut(devices.get(one), Cause.of(one)));
+        boolean recovered = subjects.stream().anyMatch(one -> one.cause() == Cause.LEFT_BEHIND);
+        return new Condition(Name.DEVICE_OUT, "out: " + what, !recovered ? Name.DEVICE_OUT.action
+                : "the volume was recovered without that machine, so do not start its node as it was: let it join with a token of "
+                        + "'cairn invite DIR'; if the disk is dead, run 'cairn device remove NR DIR'").about(subjects);
+    }
+
+    private String whyOut(CopiesReport.Device found, Cause cause) {
         var rebuild = found.getPlacedBytes() == 0 ? "it has no copies"
                 : found.getSecondsToRebuild() == 0 ? "its copies are rebuilt where that is possible"
                 : "its rebuild begins in " + Ages.text(Duration.ofSeconds(found.getSecondsToRebuild()));
-        return " (for %s, because %s; %s)".formatted(Ages.text(Duration.ofSeconds(secondsOut(found.getDevice()))),
-                found.getDevice().getWhyOut(), rebuild);
+        return "for %s, %sbecause %s; %s".formatted(Ages.text(Duration.ofSeconds(secondsOut(found.getDevice()))),
+                cause == Cause.FAILED ? "although its node runs; it went out " : "", found.getDevice().getWhyOut(), rebuild);
     }
 }

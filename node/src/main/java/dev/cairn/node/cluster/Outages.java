@@ -1,7 +1,7 @@
 package dev.cairn.node.cluster;
 
-import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.ClusterSlot;
@@ -42,6 +42,16 @@ public final class Outages {
     /// @param own     the conditions of this node
     public static void addTo(ClusterReport.Builder cluster, List<ConditionReport> own, List<NodeSummary> summaries) {
         new Outages(cluster, own, summaries).add();
+    }
+
+    /// Why a disk of `owner` is out, as far as the node `self` can tell. Only a node with a slot hears regularly from all others.
+    public static Subject.Cause causeOn(String owner, String self, List<NodeSummary> summaries) {
+        if (summaries.stream().anyMatch(node -> node.getNode().equals(owner) && NodeSummaries.isCurrent(node) && !node.getStopping()
+                && node.getConditionsList().stream().noneMatch(found -> found.getName().equals(Name.STARTING.text())))) {
+            return Subject.Cause.FAILED;
+        }
+        return summaries.stream().anyMatch(node -> node.hasSlot() && (node.getNode().equals(self) || node.getNode().equals(owner)))
+                ? Subject.Cause.MACHINE_DOWN : Subject.Cause.UNKNOWN;
     }
 
     private void add() {
@@ -87,11 +97,11 @@ public final class Outages {
         return names;
     }
 
-    /// In these cases a start of the missing node is no remedy, or does harm. `device-out` has another remedy than the usual one
-    /// when the volume was recovered without that node.
+    /// In these cases a start of the missing node is no remedy, or does harm.
     private boolean mustNotStart() {
         return condition(Name.HISTORY_CONFLICT).isPresent() || condition(Name.SECRET_REFUSED).isPresent() || condition(Name.DEVICE_OUT)
-                .filter(found -> !found.getAction().startsWith(Advice.beforeCommands(Name.DEVICE_OUT.action))).isPresent();
+                .stream().flatMap(found -> found.getSubjectsList().stream())
+                .anyMatch(device -> Subject.Cause.of(device) == Subject.Cause.LEFT_BEHIND);
     }
 
     private List<ClusterSlot> downSlots() {
@@ -138,9 +148,7 @@ public final class Outages {
 
     /// The remedy of `slot-down` ends with the steps that suit the volume's layout.
     private String ifGone() {
-        var usual = Name.SLOT_DOWN.action + ". ";
-        return condition(Name.SLOT_DOWN).map(ConditionReport::getAction).filter(action -> action.startsWith(usual))
-                .map(action -> action.substring(usual.length())).filter(rest -> !rest.isEmpty())
+        return condition(Name.SLOT_DOWN).filter(ConditionReport::hasLastResort).map(ConditionReport::getLastResort)
                 .orElse("If a machine is gone for good, see docs/operations/recovery.md");
     }
 }

@@ -2,11 +2,13 @@ package dev.cairn.node.cluster;
 
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.SlotReport;
 import java.util.List;
+import java.util.function.Function;
 
 /// The view of the two devices of `mkfs` or plain `up`. They belong to no machine, and no policy of copies applies to them.
 final class PairView extends CopiesView {
@@ -46,7 +48,7 @@ final class PairView extends CopiesView {
     }
 
     @Override
-    public List<Condition> conditions() {
-        return super.conditions().stream().filter(found -> found.name() != Name.TOO_FEW_COPIES).toList();
+    public List<Condition> conditions(Function<String, Subject.Cause> causeOn) {
+        return super.conditions(causeOn).stream().filter(found -> found.name() != Name.TOO_FEW_COPIES).toList();
     }
 }

@@ -70,6 +70,9 @@ public record Advice(String program, Map<String, String> values) {
     public NodeReport.Builder complete(NodeReport.Builder report) {
         for (var condition : report.getConditionsBuilderList()) {
             condition.setWhat(complete(condition.getWhat())).setAction(complete(condition.getAction()));
+            if (condition.hasLastResort()) {
+                condition.setLastResort(complete(condition.getLastResort()));
+            }
         }
         return report.setWhyNotReady(complete(report.getWhyNotReady()));
     }

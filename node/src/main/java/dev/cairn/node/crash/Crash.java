@@ -29,7 +29,11 @@ public record Crash(CrashRecord record) {
     }
 
     String when() {
-        return (isRecorded() && !record.getRun().getResting() ? "at about " : "after ") + time(record.getRun().getAliveSec());
+        return (isRecorded() && !record.getRun().getResting() ? "at about " : "after ") + lastAlive();
+    }
+
+    Instant lastAlive() {
+        return time(record.getRun().getAliveSec());
     }
 
     String cause() {

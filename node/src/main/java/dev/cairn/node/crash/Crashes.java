@@ -2,6 +2,7 @@ package dev.cairn.node.crash;
 
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.CrashRecord;
 import dev.cairn.proto.CrashRecords;
 import java.time.Duration;
@@ -60,6 +61,6 @@ record Crashes(CrashRecords records) {
         var prevention = crash.prevention().map(how -> "Before the node's next start or restart, " + how);
         return new Condition(Name.NODE_CRASHED, "the node " + crash.what(), Stream.of(crash.check().stream(), prevention.stream(),
                 Stream.of("'cairn acknowledge --state STATE' on its machine ends this warning, which otherwise lasts a day"))
-                .flatMap(step -> step).collect(Collectors.joining(". ")));
+                .flatMap(step -> step).collect(Collectors.joining(". "))).about(Subject.Kind.CRASH.named(crash.lastAlive()));
     }
 }

@@ -305,7 +305,7 @@ public final class ClusterWatch implements AutoCloseable {
         Worker.all().forEach(worker -> report.addWorkersBuilder().setName(worker.name())
                 .setState(worker.state().name().toLowerCase(Locale.ROOT))
                 .setStateSeconds((int) Duration.ofNanos(System.nanoTime() - worker.sinceNanos()).toSeconds()));
-        answer.filter(ServerAnswer::current).ifPresent(current -> health.describe(report, current.seen()));
+        answer.filter(ServerAnswer::current).ifPresent(current -> health.describe(report, current.seen(), advice.get()));
         advice.get().complete(report);
         var view = new ClusterView(summaries.nodeId(), report.build(), volume.slotTable().all(), summaries.all(), answer);
         var cluster = view.report().toBuilder();

@@ -3,12 +3,16 @@ package dev.cairn.node.heartbeat;
 import dev.cairn.node.cluster.CommittedMirrors;
 import dev.cairn.node.cluster.CommittedTiers;
 import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Subject;
 import dev.cairn.node.volume.LocalVolume;
+import dev.cairn.proto.KeepState;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.TierSummary;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.text.Redaction;
+import dev.cairn.tier.KeepFile;
+import dev.cairn.tier.KeepRules;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.health.Backlog;
 import dev.cairn.tier.health.CommittedTier;
@@ -68,7 +72,8 @@ final class TierWatch implements AutoCloseable {
         for (var tier : tiers.map(NodeSummary.Tiers::getTiersList).orElse(List.of())) {
             if (!tier.getStanding().getFromTimer() && tier.getStanding().getLagSeconds() > NO_AGENT_LAG.toSeconds() && server.isPresent()
                     && server.get().getAgentsList().stream().noneMatch(agent -> agent.getTier().equals(tier.getName()))) {
-                all.add(new Condition(Condition.Name.NO_AGENT, "changes wait for tier " + tier.getName() + ", which has no agent"));
+                all.add(new Condition(Condition.Name.NO_AGENT, "changes wait for tier " + tier.getName() + ", which has no agent")
+                        .about(Subject.Kind.TIER.named(tier.getName())));
             }
         }
         if (failure != null && System.nanoTime() - failingSinceNanos > FAILING_MAX.toNanos()) {
@@ -111,7 +116,8 @@ final class TierWatch implements AutoCloseable {
                 }
             } catch (IOException | IllegalArgumentException e) {
                 conditions.add(new Condition(Condition.Name.TIER_TROUBLE,
-                        Redaction.withDetails("the state of tier " + tier.name() + " cannot be read", e.toString())));
+                        Redaction.withDetails("the state of tier " + tier.name() + " cannot be read", e.toString()))
+                        .about(Subject.Kind.TIER.named(tier.name())));
             }
         }
         if (hasCopiesWithoutTier(items, listed)) {
@@ -129,9 +135,9 @@ final class TierWatch implements AutoCloseable {
         var standing = backlogs.computeIfAbsent(tier, _ -> new Backlog(new Tier(tier.name(), tier.index().orElseThrow())))
                 .measure(view, Instant.now().getEpochSecond());
         summary.setStanding(standing);
-        for (var announcement : standing.getAnnouncementsList()) {
-            var parts = announcement.split(": ", 2);
-            conditions.add(new Condition(Condition.Name.HISTORY_EXPIRY, "in tier " + tier.name() + ", " + parts[0], parts[1]));
+        for (var change : KeepRules.pending(view.read(KeepFile.NAME, KeepState.newBuilder()).build(), tier.name())) {
+            conditions.add(new Condition(Condition.Name.HISTORY_EXPIRY, "in tier " + tier.name() + ", " + change.what(), change.remedy())
+                    .about(Subject.Kind.SETTING.named(tier.name() + ":" + change.setting())));
         }
         for (var finding : TierFinding.of(standing)) {
             conditions.add(new Condition(switch (finding) {
@@ -140,7 +146,7 @@ final class TierWatch implements AutoCloseable {
                 case VERIFY_OVERDUE -> Condition.Name.VERIFY_OVERDUE;
                 case LOCKS_EXPIRING -> Condition.Name.LOCKS_EXPIRING;
                 case POINT_OVERDUE -> Condition.Name.TIER_POINT_OVERDUE;
-            }, finding.what(tier.name(), standing), finding.action(tier.name())));
+            }, finding.what(tier.name(), standing), finding.action(tier.name())).about(Subject.Kind.TIER.named(tier.name())));
         }
     }
 

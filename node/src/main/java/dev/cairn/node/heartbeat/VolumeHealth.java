@@ -3,10 +3,12 @@ package dev.cairn.node.heartbeat;
 import dev.cairn.block.Formats;
 import dev.cairn.link.ReaderFilter;
 import dev.cairn.node.cluster.ClusterConditions;
+import dev.cairn.node.cluster.SlotConditions;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.node.status.ReturningText;
+import dev.cairn.node.status.Subject;
 import dev.cairn.node.volume.LocalMount;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.AgentReport;
@@ -16,7 +18,6 @@ import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
-import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Redaction;
@@ -81,14 +82,14 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     }
 
     /// Adds what the server says of the mounts and agents of the whole volume.
-    void describe(NodeReport.Builder report, MountsSeen seen) {
+    void describe(NodeReport.Builder report, MountsSeen seen, Advice advice) {
         report.addAllAgents(seen.getAgentsList()).addAllVolumeMounts(seen.getMountsList()).setFormat(Formats.ofField(seen.getFormat()));
         // A reader can claim any wait, so only its own node warns of one.
         long ownRid = volume.mounted().map(mount -> ridAtServer(mount.status().rid())).orElse(0L);
         long longestWait = seen.getMountsList().stream()
                 .filter(mount -> mount.getRid() == ownRid || !ReaderFilter.isReader(mount.getNode()))
                 .mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);
-        for (var condition : ofArchive(seen.getAgentsList(), Duration.ofMillis(longestWait))) addOnce(report, condition);
+        for (var condition : ofArchive(seen.getAgentsList(), Duration.ofMillis(longestWait))) addOnce(report, condition, advice);
         seen.getExpulsionsList().forEach(what -> new Condition(Name.SLOTS_CUT, what,
                 "repair the network or the firewall between the two; the expelled node then continues by itself").addTo(report));
         if (!seen.getAwaitedRestart().isEmpty()) {
@@ -96,14 +97,14 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                     .addTo(report);
         }
         for (var mount : seen.getMountsList()) {
-            if (!mount.getInTheWay().isEmpty()) addOnce(report, new Condition(Name.SERVER_TROUBLE, mount.getInTheWay()));
+            if (!mount.getInTheWay().isEmpty()) addOnce(report, new Condition(Name.SERVER_TROUBLE, mount.getInTheWay()), advice);
         }
     }
 
     /// The server's own node has the condition already.
-    private static void addOnce(NodeReport.Builder report, Condition condition) {
-        var what = Advice.beforeCommands(condition.what());
-        if (report.getConditionsList().stream().noneMatch(known -> Advice.beforeCommands(known.getWhat()).equals(what))) {
+    private static void addOnce(NodeReport.Builder report, Condition condition, Advice advice) {
+        var what = advice.complete(condition.what());
+        if (report.getConditionsList().stream().noneMatch(known -> advice.complete(known.getWhat()).equals(what))) {
             condition.addTo(report);
         }
     }
@@ -138,10 +139,9 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         var slots = volume.server().slots();
         volume.server().waitsFor().map(why -> volume.refusedSecret().map(remedy -> new Condition(Name.SECRET_REFUSED, why, remedy))
                         .orElseGet(() -> new Condition(Name.SLOTS_MISSING, why)))
-                .or(() -> slots.flatMap(this::slotDown)).ifPresent(found::add);
-        slots.flatMap(QuorumStatus::cuts).ifPresent(why -> found.add(new Condition(Name.SLOTS_CUT, why)));
-        slots.ifPresent(quorum -> quorum.troubles().forEach(trouble -> found.add(Condition.of(trouble))));
-        slots.flatMap(QuorumStatus::behind).ifPresent(why -> found.add(new Condition(Name.SLOT_BEHIND, why)));
+                .or(() -> slots.flatMap(quorum -> SlotConditions.down(quorum, volume.devices().remedies(quorum.silent()))))
+                .ifPresent(found::add);
+        slots.map(SlotConditions::ofRunning).ifPresent(found::addAll);
         if (slots.isEmpty() && volume.server().waitsFor().isEmpty()) {
             linkedSlot().map(ClusterConditions::aboutSlots).ifPresent(found::addAll);
         }
@@ -149,14 +149,9 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                 "slot %d has been removed from the volume, or replaced".formatted(lost.nr()))));
     }
 
-    private Optional<Condition> slotDown(QuorumStatus quorum) {
-        var action = Name.SLOT_DOWN.action + ". " + String.join(". ", volume.devices().remedies(quorum.silent()));
-        return quorum.missing().map(why -> new Condition(Name.SLOT_DOWN, why,
-                quorum.silent().isEmpty() ? "wait; if the slot does not join, its node's log says why" : action));
-    }
-
     private void addOfServer(ServerStatus server, List<Condition> found) {
-        server.problem().ifPresent(problem -> found.add(new Condition(Name.SERVER_TROUBLE, problem)));
+        server.problem().ifPresent(problem -> found.add(new Condition(Name.SERVER_TROUBLE, problem)
+                .about(server.phase() == ServerStatus.Phase.SERVING ? Subject.WHOLE : Subject.Kind.SLOT.named(server.slot()))));
         if (!server.restarts().isEmpty()) found.add(new Condition(Name.SERVER_RESTARTING, server.restarts()));
         // Any slot may get the server.
         if (server.phase() == ServerStatus.Phase.SERVING || volume.server().slots().isPresent()) {
@@ -176,8 +171,9 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                     + (server.dataComes() ? "; a tier agent is freeing blocks, and writers wait for them" : "")));
         }
         if (!server.exceeded().isEmpty()) {
-            found.add(new Condition(Name.LIMIT_EXCEEDED, server.exceeded().getFirst()
-                    + (server.exceeded().size() == 1 ? "" : ", and %d more".formatted(server.exceeded().size() - 1))));
+            found.add(new Condition(Name.LIMIT_EXCEEDED, server.exceeded().getFirst().what()
+                    + (server.exceeded().size() == 1 ? "" : ", and %d more".formatted(server.exceeded().size() - 1)))
+                    .about(server.exceeded().stream().map(excess -> Subject.Kind.QUOTA.named(excess.total().text())).toList()));
         }
         found.addAll(ofArchive(server.archive().agents(), server.archive().longestWaitWithSecret()));
     }
@@ -195,7 +191,8 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         return Stream.of(Map.entry("inode", 100 * space.getInodeNumbers() / SnapshotNodes.INO_MAX),
                         Map.entry("snapshot", 100L * space.getSnapshotNumbers() / SnapshotNodes.NR_MAX))
                 .filter(used -> used.getValue() >= NUMBERS_LOW_PERCENT).map(used -> new Condition(Name.NUMBERS_LOW,
-                        "the volume has used %d%% of the %s numbers that snapshots allow".formatted(used.getValue(), used.getKey())))
+                        "the volume has used %d%% of the %s numbers that snapshots allow".formatted(used.getValue(), used.getKey()))
+                        .about(Subject.Kind.SPACE.named(used.getKey() + "-numbers")))
                 .toList();
     }
 
@@ -241,9 +238,11 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
             return List.of(new Condition(Name.NO_AGENT, "calls wait for contents from an archive, and no tier agent is running"));
         }
         var damaged = agents.stream().filter(agent -> agent.getDamagedFiles() > 0).map(AgentReport::getTier).distinct()
-                .map(tier -> new Condition(Name.COPY_DAMAGED, "files need copies that are missing or damaged in tier " + tier));
+                .map(tier -> new Condition(Name.COPY_DAMAGED, "files need copies that are missing or damaged in tier " + tier)
+                        .about(Subject.Kind.TIER.named(tier)));
         var troubles = agents.stream().filter(agent -> !agent.getTrouble().isEmpty()).map(agent -> new Condition(Name.TIER_TROUBLE,
-                Redaction.withDetails("tier %s has a problem on %s".formatted(agent.getTier(), agent.getNode()), agent.getTrouble())));
+                Redaction.withDetails("tier %s has a problem on %s".formatted(agent.getTier(), agent.getNode()), agent.getTrouble()))
+                .about(Subject.Kind.TIER.named(agent.getTier())));
         return Stream.concat(damaged, troubles).toList();
     }
 }

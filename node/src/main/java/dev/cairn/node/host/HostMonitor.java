@@ -7,6 +7,7 @@ import dev.cairn.linux.ChildProcess;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
 import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Subject;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import dev.cairn.util.Worker;
@@ -72,7 +73,8 @@ public final class HostMonitor implements AutoCloseable {
         var status = check.status();
         var lasts = Duration.ofNanos(System.nanoTime() - status.sinceNanos());
         return status.state() != Worker.State.BUSY || lasts.compareTo(after) < 0 ? List.of() : List.of(
-                new Condition(Condition.Name.CHECK_OVERDUE, "the check %s has hung for %s".formatted(status.name(), Ages.text(lasts))));
+                new Condition(Condition.Name.CHECK_OVERDUE, "the check %s has hung for %s".formatted(status.name(), Ages.text(lasts)))
+                        .about(Subject.Kind.TASK.named(status.name())));
     }
 
     /// A sentence for each check that cannot run on this machine.
@@ -138,7 +140,8 @@ public final class HostMonitor implements AutoCloseable {
         }
         try {
             return Wipefs.list(device.toString()).stream().filter(type -> type.endsWith("_raid_member")).findFirst()
-                    .map(type -> new Condition(Condition.Name.RAID_SIGNATURE, "%s has a signature of type %s".formatted(device, type)));
+                    .map(type -> new Condition(Condition.Name.RAID_SIGNATURE, "%s has a signature of type %s".formatted(device, type))
+                            .about(Subject.Kind.DISK.named(device)));
         } catch (DeviceException e) {
             unchecked.add(device + " is not checked for RAID signatures: " + e.getMessage());
             return Optional.empty();

@@ -5,6 +5,7 @@ import dev.cairn.linux.ChildProcess;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.SmartRecord;
 import dev.cairn.proto.SmartRecords;
 import dev.cairn.text.Json;
@@ -100,12 +101,15 @@ final class SmartWatch {
 
     List<Condition> conditions() {
         var found = new ArrayList<Condition>();
-        for (var disk : records.getDisksMap().values()) {
+        for (var entry : records.getDisksMap().entrySet()) {
+            var disk = entry.getValue();
+            var drive = Subject.Kind.SERIAL.named(entry.getKey());
             if (disk.getInUse() && disk.getSignsCount() > 0) {
-                found.add(new Condition(Name.DISK_DECAYING, disk.getName() + " reports " + String.join(", ", disk.getSignsList())));
+                found.add(new Condition(Name.DISK_DECAYING, disk.getName() + " reports " + String.join(", ", disk.getSignsList()))
+                        .about(drive));
             }
             if (disk.getInUse() && !disk.getWhySilent().isEmpty()) {
-                found.add(new Condition(Name.SMART_UNREADABLE, disk.getName() + " no longer answers: " + disk.getWhySilent()));
+                found.add(new Condition(Name.SMART_UNREADABLE, disk.getName() + " no longer answers: " + disk.getWhySilent()).about(drive));
             }
         }
         return found;

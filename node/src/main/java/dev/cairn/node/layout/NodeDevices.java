@@ -13,6 +13,7 @@ import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.node.secret.SecretKeeper;
 import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.ServerAccess;
@@ -212,16 +213,17 @@ public abstract class NodeDevices implements AutoCloseable {
         var conditions = new ArrayList<Condition>();
         for (var device : gates()) {
             var health = device.health();
+            var disk = Subject.Kind.DISK.named(device.name());
             var failures = health.failures();
             var ago = Duration.ofNanos(System.nanoTime() - failures.lastNanos());
             if (failures.count() > 0 && failures.lastNanos() - forgottenNanos > 0 && ago.compareTo(ERROR_HOLDS) < 0) {
                 var name = ago.compareTo(recoveredAfter()) > 0 ? Condition.Name.DEVICE_RECOVERED : Condition.Name.DEVICE_ERROR;
                 conditions.add(new Condition(name, "%d failures since the node started, the last one %d s ago: %s"
-                        .formatted(failures.count(), ago.toSeconds(), failures.last())));
+                        .formatted(failures.count(), ago.toSeconds(), failures.last())).about(disk));
             }
             health.oldest().filter(call -> call.lasts().compareTo(STALLED_AFTER) > 0 && !health.excuses(call, System.nanoTime()))
                     .ifPresent(call -> conditions.add(new Condition(Condition.Name.DEVICE_STALLED,
-                            "%s has been going on for %d s".formatted(call.what(), call.lasts().toSeconds()))));
+                            "%s has been going on for %d s".formatted(call.what(), call.lasts().toSeconds())).about(disk)));
         }
         return conditions;
     }

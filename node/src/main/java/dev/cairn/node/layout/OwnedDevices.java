@@ -20,6 +20,7 @@ import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.node.secret.SecretChange;
 import dev.cairn.node.secret.SecretKeeper;
 import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Subject;
 import dev.cairn.node.stopped.StoppedVolume;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.Member;
@@ -217,12 +218,15 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
     @Override
     public List<Condition> conditions() {
         var conditions = new ArrayList<>(super.conditions());
-        // A disk that cannot be opened gets no calls that could fail. Both texts have its path before a colon.
-        conditions.removeIf(found -> found.name() == Condition.Name.DEVICE_RECOVERED
-                && disks.troubles().stream().anyMatch(why -> found.what().contains(": " + why.split(": ", 2)[0] + ": ")));
         conditions.addAll(history.conditions());
-        disks.troubles().forEach(why -> conditions.add(new Condition(Condition.Name.DEVICE_ERROR, why,
-                "the node keeps trying the disk; if it is dead, 'cairn device list DIR' shows the number to replace or remove")));
+        for (var trouble : disks.troubles()) {
+            var disk = Subject.Kind.DISK.named(trouble.getKey());
+            // A disk that cannot be opened gets no calls that could fail.
+            conditions.removeIf(found -> found.name() == Condition.Name.DEVICE_RECOVERED && found.subjects().contains(disk.message()));
+            conditions.add(new Condition(Condition.Name.DEVICE_ERROR, trouble.getValue(),
+                    "the node keeps trying the disk; if it is dead, 'cairn device list DIR' shows the number to replace or remove")
+                    .about(disk));
+        }
         journal.trouble().ifPresent(why -> conditions.add(new Condition(Condition.Name.JOURNAL_UNPROTECTED, why)));
         return conditions;
     }

@@ -459,9 +459,10 @@ public final class OwnDisks implements AutoCloseable {
         return keepers.values().stream().flatMap(keeper -> keeper.probe(within).stream()).findFirst();
     }
 
-    /// For each disk that cannot be used, why.
-    public List<String> troubles() {
-        return keepers.values().stream().flatMap(keeper -> keeper.trouble().stream()).sorted().toList();
+    /// For each disk that cannot be used, by the name of its gate, why.
+    public List<Map.Entry<String, String>> troubles() {
+        return keepers.values().stream().flatMap(keeper -> keeper.trouble().map(why -> Map.entry(keeper.gate.name(), why)).stream())
+                .sorted(Map.Entry.comparingByValue()).toList();
     }
 
     /// The marks of this node's slot on the disks that are open.

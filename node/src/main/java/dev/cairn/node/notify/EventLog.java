@@ -3,10 +3,13 @@ package dev.cairn.node.notify;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.nio.file.StandardOpenOption.APPEND;
 
+import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.ClusterEvent;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.EventRecord;
+import dev.cairn.proto.FaultRecord;
+import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.text.Json;
 import dev.cairn.text.Reason;
@@ -43,6 +46,7 @@ public final class EventLog {
     private final EventRules rules;
     /// In the order in which they were found. Readers take no lock, because a writer may be waiting for the disk.
     private volatile List<EventRecord> records = List.of();
+    private volatile List<FaultRecord> faults = List.of();
     private int fileLines;
     private boolean isFileSound;
     private boolean isFailing;
@@ -90,6 +94,22 @@ public final class EventLog {
     /// See [EventRules#observe].
     public synchronized void observe(String self, List<NodeSummary> nodes, Optional<CopiesReport> copies, long nowNanos, Instant now) {
         add(rules.observe(self, nodes, copies, nowNanos, now.getEpochSecond()), nowNanos);
+        faults = rules.faults();
+    }
+
+    /// Adds to the cluster's conditions when they began for each subject.
+    public NodeReport.Builder withBeginnings(NodeReport.Builder report) {
+        var begun = Faults.byKey(faults);
+        for (var row : report.getClusterBuilder().getConditionsBuilderList()) {
+            var scope = new Faults.Scope(row.getName(), ClusterConditions.isShared(row.getName()) ? "" : row.getNodes(0));
+            for (var subject : row.getSubjectsBuilderList()) {
+                var fault = begun.get(new Faults.Key(scope, subject.getKind(), subject.getName()));
+                if (fault != null && fault.getSubject().hasSinceSec()) {
+                    subject.setSinceSec(fault.getSubject().getSinceSec());
+                }
+            }
+        }
+        return report;
     }
 
     /// Records what this node itself does, which the summaries do not show.

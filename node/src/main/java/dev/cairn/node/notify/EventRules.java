@@ -1,11 +1,13 @@
 package dev.cairn.node.notify;
 
-import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.OlderReports;
+import dev.cairn.node.status.Subject;
+import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterEvent;
-import dev.cairn.proto.ConditionReport;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.EventRecord;
+import dev.cairn.proto.FaultRecord;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.text.Bytes;
@@ -18,8 +20,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
-import java.util.TreeSet;
-import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
 
@@ -34,7 +34,6 @@ final class EventRules {
     private static final String CONDITION = "condition ";
     private static final String ABSENT = "";
     private static final String PRESENT = "present";
-    private static final Pattern CRASH = Pattern.compile("^the node (crashed [a-z ]+([\\dT:-]+Z).*)");
 
     private record Since(long nanos, long sec) {}
 
@@ -42,11 +41,31 @@ final class EventRules {
     /// The subjects whose change has not yet lasted for [#HOLD].
     private final Map<String, Since> changing = new HashMap<>();
     private final List<EventRecord> found = new ArrayList<>();
+    private final FaultTracker tracker = new FaultTracker();
+    private List<FaultRecord> faults;
     private Since now = new Since(0, 0);
 
     /// @param stored in the order in which they were found
     EventRules(List<EventRecord> stored) {
-        stored.forEach(record -> set(record.getSubject(), record.getState()));
+        var latest = new TreeMap<String, EventRecord>();
+        stored.forEach(record -> latest.put(record.getSubject(), record));
+        latest.forEach((subject, record) -> set(subject, record.getState()));
+        faults = latest.values().stream().flatMap(record -> faultsAfter(record).stream()).toList();
+    }
+
+    /// Version 0.8 has stored only the subject and the state.
+    private static List<FaultRecord> faultsAfter(EventRecord record) {
+        if (record.getFaultsCount() > 0 || !record.getSubject().startsWith(CONDITION) || record.getState().equals(ABSENT)) {
+            return record.getFaultsList();
+        }
+        var words = record.getSubject().substring(CONDITION.length()).split(" on ", 2);
+        return Faults.of(words[0], words.length == 1 ? "" : words[1],
+                OlderReports.subjects(words[0], List.of(record.getState().split(","))));
+    }
+
+    /// The faults that have begun and not ended.
+    List<FaultRecord> faults() {
+        return faults;
     }
 
     /// @param copies the server's current report, if this node's summary has its conditions already
@@ -66,7 +85,7 @@ final class EventRules {
                 .filter(node -> NodeSummaries.isCurrent(node) || !has(own.get(), Name.SECRET_REFUSED)).forEach(this::observeNode);
         current.forEach(this::observeCrash);
         observeServer(current);
-        observeConditions(current, copies);
+        observeConditions(Observation.of(own.get(), others, copies));
         copies.ifPresent(this::observeRebuild);
         observeScrub(own.get());
         return List.copyOf(found);
@@ -89,12 +108,14 @@ final class EventRules {
         }
     }
 
-    /// A node names its latest crash last, and the text of a crash never changes.
+    /// A node names its latest crash last.
     private void observeCrash(NodeSummary node) {
         node.getConditionsList().reversed().stream().filter(condition -> condition.getName().equals(Name.NODE_CRASHED.text())).limit(1)
-                .flatMap(condition -> CRASH.matcher(condition.getWhat()).results()).forEach(crash -> change("crash " + node.getNode(),
-                        crash.group(2), event("crash", "warning", "node %s %s".formatted(node.getNode(), crash.group(1)))
-                                .setAtSec(pastSec(crash.group(2)))));
+                .forEach(crash -> {
+                    var time = OlderReports.subjects(crash).getFirst().getName();
+                    change("crash " + node.getNode(), time,
+                            event("crash", "warning", "on %s, %s".formatted(node.getNode(), crash.getWhat())).setAtSec(pastSec(time)));
+                });
     }
 
     private long pastSec(String time) {
@@ -117,59 +138,52 @@ final class EventRules {
         }
     }
 
-    /// @param current this node first
-    private void observeConditions(List<NodeSummary> current, Optional<CopiesReport> copies) {
-        var present = new TreeMap<String, List<ConditionReport>>();
-        for (var node : current) {
-            node.getConditionsList().stream()
-                    .filter(one -> !one.getName().equals(Name.STARTING.text()) && !one.getName().equals(Name.NODE_CRASHED.text()))
-                    .collect(Collectors.groupingBy(one -> CONDITION + one.getName()
-                            + (ClusterConditions.isShared(one.getName()) ? "" : " on " + node.getNode())))
-                    .forEach(present::putIfAbsent);
-        }
-        var subjects = new TreeSet<>(present.keySet());
-        subjects.addAll(states.keySet());
-        subjects.addAll(changing.keySet());
-        subjects.removeIf(subject -> !subject.startsWith(CONDITION));
-        for (var subject : subjects) {
-            var words = subject.substring(CONDITION.length()).split(" on ", 2);
-            var where = words.length == 1 ? "" : " on " + words[1];
-            var reports = present.get(subject);
-            if (reports != null) {
-                observePresent(subject, where, reports);
-            } else if (state(subject).equals(ABSENT)) {
-                changing.remove(subject);
-            } else if (words.length == 1 ? seesVolume(current.getFirst()) && isKnown(words[0], copies)
-                    : current.stream().anyMatch(node -> node.getNode().equals(words[1]) && !has(node, Name.STARTING))) {
-                changeAfterHold(subject, ABSENT, event("ended", "", words[0] + " ended" + where).setCondition(words[0]));
+    /// Starts and crashes have events of their own.
+    private void observeConditions(Observation seen) {
+        var findings = tracker.observe(faults, seen, HOLD, now.nanos, now.sec);
+        faults = findings.known();
+        for (var transition : findings.transitions()) {
+            var scope = transition.scope();
+            boolean wasPresent = !faultsOf(scope).isEmpty();
+            faults = transition.applyTo(faults);
+            if (!scope.condition().equals(Name.STARTING.text()) && !scope.condition().equals(Name.NODE_CRASHED.text())) {
+                var left = faultsOf(scope);
+                found.add(EventRecord.newBuilder().setSubject(CONDITION + scope.condition() + where(scope)).addAllFaults(left)
+                        .setState(left.isEmpty() ? ABSENT : PRESENT).setEvent(describe(transition, wasPresent, seen)
+                                .setCondition(scope.condition()).addAllSubjects(Faults.subjects(transition.faults()))
+                                .setAtSec(transition.atSec())).build());
             }
         }
     }
 
-    /// The figures in a condition's text change all the time, but a further disk, slot or tier is news.
-    private void observePresent(String subject, String where, List<ConditionReport> reports) {
-        var name = reports.getFirst().getName();
-        var parts = new TreeSet<>(List.of(PRESENT));
-        reports.forEach(report -> parts.addAll(Ledger.namedIn(report.getWhat())));
-        var before = state(subject);
-        if (List.of(before.split(",")).containsAll(parts)) {
-            set(subject, String.join(",", parts));
-            return;
-        }
-        changeAfterHold(subject, String.join(",", parts), event("began", reports.getFirst().getSeverity(), "%s %s%s: %s".formatted(name,
-                before.equals(ABSENT) ? "began" : "spread", where,
-                reports.stream().map(ConditionReport::getWhat).collect(Collectors.joining("; ")))).setCondition(name));
+    private List<FaultRecord> faultsOf(Faults.Scope scope) {
+        return faults.stream().filter(fault -> Faults.scope(fault).equals(scope)).toList();
     }
 
-    /// While copies are missing, the server may make no forecast for a further rebuild.
-    private static boolean isKnown(String condition, Optional<CopiesReport> copies) {
-        boolean needsForecast = condition.equals(Name.RESERVE_MISSING.text()) || condition.equals(Name.REBUILD_ROOM_LOW.text());
-        return !ClusterConditions.isAboutCopies(condition)
-                || copies.filter(report -> !needsForecast || report.getUnderprotectedBytes() == 0).isPresent();
+    private static String where(Faults.Scope scope) {
+        return phrase(" on ", scope.node());
     }
 
-    private static boolean seesVolume(NodeSummary node) {
-        return !has(node, Name.STARTING) && !has(node, Name.SLOTS_MISSING) && !has(node, Name.SERVER_UNREACHABLE);
+    private static String phrase(String before, String text) {
+        return text.isEmpty() ? "" : before + text;
+    }
+
+    /// Scripts take the kind "ended" for the end of the whole condition, so the end of some subjects is a change.
+    private ClusterEvent.Builder describe(FaultTracker.Transition transition, boolean wasPresent, Observation seen) {
+        var scope = transition.scope();
+        var subjects = Subject.list(Faults.subjects(transition.faults()));
+        var rows = seen.rowsOf(transition.faults());
+        var what = rows.stream().map(ClusterCondition::getWhat).collect(Collectors.joining("; ", ": ", ""));
+        var severity = transition.isBadNews() ? rows.getFirst().getSeverity() : "";
+        var left = faultsOf(scope);
+        return switch (transition.step()) {
+            case BEGAN -> event("began", severity,
+                    scope.condition() + (wasPresent ? " spread" + phrase(" to ", subjects) : " began") + where(scope) + what);
+            case CHANGED -> event("changed", severity, scope.condition() + " changed" + phrase(" for ", subjects) + where(scope) + what);
+            case ENDED -> left.isEmpty() ? event("ended", "", scope.condition() + " ended" + where(scope) + phrase(" for ", subjects))
+                    : event("changed", "", scope.condition() + " is over" + phrase(" for ", subjects) + where(scope) + ", but lasts"
+                            + phrase(" for ", Subject.list(Faults.subjects(left))));
+        };
     }
 
     private static boolean has(NodeSummary node, Name name) {

@@ -1,25 +1,24 @@
 package dev.cairn.node.notify;
 
 import dev.cairn.node.cluster.ClusterConditions;
-import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.OlderReports;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterReport;
+import dev.cairn.proto.FaultRecord;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.ToldCondition;
 import dev.cairn.quorum.access.NodeSummaries;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.BinaryOperator;
 import java.util.function.Predicate;
-import java.util.regex.MatchResult;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
@@ -33,20 +32,22 @@ final class Ledger {
     static final Duration HOLD = Duration.ofMinutes(1);
     static final Duration REMINDER = Duration.ofDays(1);
     private static final String NODE = "node ";
-    /// The figures in a condition's text change all the time, but a further disk, slot or tier is news.
-    private static final Pattern SUBJECT = Pattern.compile("\\b((device|slot) \\d+|(serial|tier) [\\w.-]+)");
-    private static final Pattern CRASH = Pattern.compile("^the node (crashed [a-z ]+[\\dT:-]+Z)");
-    private static final Comparator<ToldCondition> AGE =
-            Comparator.comparingLong(ToldCondition::getSerial).thenComparingLong(ToldCondition::getToldSec);
+    /// An older node drops the faults when it stores an entry.
+    private static final Comparator<ToldCondition> AGE = Comparator.comparingLong(ToldCondition::getSerial)
+            .thenComparingLong(ToldCondition::getToldSec).thenComparing(entry -> entry.getFaultsCount() > 0);
 
-    enum Kind { PROBLEM, REMINDER, RESOLVED }
+    /// A condition is resolved only when it has ended for all subjects.
+    enum Kind { PROBLEM, REMINDER, IMPROVED, RESOLVED }
 
     /// @param told the ledger's entry after the message
-    record Change(Kind kind, String name, List<ClusterCondition> found, ToldCondition told) {}
+    record Change(Kind kind, String name, List<FaultTracker.Transition> transitions, ToldCondition told) {
+        List<FaultRecord> faults(Predicate<FaultTracker.Transition> wanted) {
+            return transitions.stream().filter(wanted).flatMap(one -> one.faults().stream()).toList();
+        }
+    }
 
     private final Map<String, ToldCondition> told = new TreeMap<>();
-    /// Since when each subject of a name has been seen without a break, or the name has been absent.
-    private Map<List<String>, Long> sinceNanos = new HashMap<>();
+    private final FaultTracker tracker = new FaultTracker();
 
     Map<String, ToldCondition> told() {
         return Map.copyOf(told);
@@ -71,67 +72,62 @@ final class Ledger {
 
     /// Every node observes all the time, so that it can take over at once.
     List<Change> observe(ClusterReport cluster, Duration hold, long nowNanos, long nowSeconds) {
-        var before = sinceNanos;
-        sinceNanos = new HashMap<>();
-        if (!knowsCopies(cluster)) {
-            // Otherwise a server that stalls once a minute would keep a dead disk from being told.
-            before.keySet().stream().filter(key -> key.size() > 1 && ClusterConditions.isAboutCopies(key.getFirst()))
-                    .forEach(key -> sinceNanos.put(key, before.get(key)));
-        }
-        Predicate<List<String>> hasHeld = key ->
-                nowNanos - sinceNanos.computeIfAbsent(key, _ -> before.getOrDefault(key, nowNanos)) >= hold.toNanos();
-        var names = new LinkedHashSet<>(cluster.getConditionsList().stream().map(ClusterCondition::getName).toList());
-        names.addAll(told.keySet());
+        var seen = Observation.of(cluster);
+        var findings = tracker.observe(faults(), seen, hold, nowNanos, nowSeconds);
+        var present = cluster.getConditionsList().stream().map(ClusterCondition::getName).toList();
+        // One message a day reminds of everything.
+        boolean reminds = told.entrySet().stream().anyMatch(entry -> entry.getValue().getSubjectsCount() > 0
+                && present.contains(entry.getKey()) && Math.abs(nowSeconds - entry.getValue().getToldSec()) >= REMINDER.toSeconds());
         var changes = new ArrayList<Change>();
-        for (var name : names) {
-            var found = cluster.getConditionsList().stream().filter(condition -> condition.getName().equals(name)).toList();
-            var last = told.getOrDefault(name, ToldCondition.getDefaultInstance());
-            var next = ToldCondition.newBuilder().setSerial(last.getSerial() + 1).setToldSec(nowSeconds);
-            // A crash cannot pass by itself, and a node that keeps crashing would never last for the hold.
-            var subjects = found.stream().flatMap(condition -> Stream.concat(subjects(condition), newCrash(condition, cluster))).distinct()
-                    .filter(one -> isCrash(name) || hasHeld.test(List.of(name, one))).toList();
-            if (!last.getSubjectsList().containsAll(subjects)) {
-                next.addAllSubjects(Stream.concat(last.getSubjectsList().stream(), subjects.stream()).distinct().toList());
-                changes.add(new Change(Kind.PROBLEM, name, found, next.build()));
-            } else if (!subjects.isEmpty() && Math.abs(nowSeconds - last.getToldSec()) >= REMINDER.toSeconds()) {
-                changes.add(new Change(Kind.REMINDER, name, found, next.addAllSubjects(subjects).build()));
-            } else if (found.isEmpty() && last.getSubjectsCount() > 0 && wouldShow(cluster, last) && hasHeld.test(List.of(name))) {
-                changes.add(new Change(Kind.RESOLVED, name, found, next.build()));
+        for (var name : Stream.concat(present.stream(), told.keySet().stream()).distinct().toList()) {
+            var known = findings.known().stream().filter(fault -> fault.getCondition().equals(name)).toList();
+            told.computeIfPresent(name, (_, entry) -> entry.toBuilder().clearFaults().addAllFaults(known).build());
+            var transitions = findings.transitions().stream().filter(one -> one.scope().condition().equals(name)).toList();
+            var next = known;
+            for (var transition : transitions) {
+                next = transition.applyTo(next);
+            }
+            var news = transitions.stream().filter(one -> isNews(one, seen)).toList();
+            if (!news.isEmpty() || (reminds && !known.isEmpty() && present.contains(name))) {
+                var kind = news.isEmpty() ? Kind.REMINDER : news.stream().anyMatch(FaultTracker.Transition::isBadNews) ? Kind.PROBLEM
+                        : next.isEmpty() ? Kind.RESOLVED : Kind.IMPROVED;
+                changes.add(new Change(kind, name, news, ToldCondition.newBuilder().setToldSec(nowSeconds).addAllFaults(next)
+                        .setSerial(told.getOrDefault(name, ToldCondition.getDefaultInstance()).getSerial() + 1)
+                        .addAllSubjects(forOlderNodes(next, seen)).build()));
             }
         }
         return changes;
     }
 
-    static boolean isCrash(String name) {
-        return name.equals(Name.NODE_CRASHED.text()) || name.equals(Name.CRASH_LOOP.text());
+    /// Each crash is news until its node is known to keep crashing. A node lists only two crashes, so the others do not end.
+    private static boolean isNews(FaultTracker.Transition transition, Observation seen) {
+        return !transition.scope().condition().equals(Name.NODE_CRASHED.text())
+                || !seen.has(transition.isBadNews() ? Name.CRASH_LOOP : Name.NODE_CRASHED, transition.scope().node());
     }
 
-    /// Each crash is news until its node is known to keep crashing.
-    private static Stream<String> newCrash(ClusterCondition condition, ClusterReport cluster) {
-        boolean loops = cluster.getConditionsList().stream()
-                .anyMatch(other -> other.getName().equals(Name.CRASH_LOOP.text()) && other.getNodesList().equals(condition.getNodesList()));
-        return loops ? Stream.empty() : CRASH.matcher(condition.getWhat()).results().map(found -> found.group(1));
+    /// What the operator has heard of, and not of its end.
+    List<FaultRecord> faults() {
+        return told.entrySet().stream().flatMap(entry -> entry.getValue().getFaultsCount() > 0 || entry.getValue().getSubjectsCount() == 0
+                ? entry.getValue().getFaultsList().stream() : ofOlderNode(entry.getKey(), entry.getValue().getSubjectsList())).toList();
     }
 
-    static List<String> namedIn(String what) {
-        return SUBJECT.matcher(Advice.beforeCommands(what)).results().map(MatchResult::group).distinct().toList();
+    /// Such an entry does not say which of several nodes has which subject.
+    private static Stream<FaultRecord> ofOlderNode(String name, List<String> labels) {
+        var nodes = ClusterConditions.isShared(name) ? List.of("")
+                : labels.stream().filter(label -> label.startsWith(NODE)).map(label -> label.substring(NODE.length())).toList();
+        var subjects = OlderReports.subjects(name, nodes.size() == 1 || Faults.isCrash(name) ? labels : List.of());
+        return nodes.stream().flatMap(node -> Faults.of(name, node, subjects).stream());
     }
 
-    private static Stream<String> subjects(ClusterCondition condition) {
-        var named = namedIn(condition.getWhat());
-        if (ClusterConditions.isShared(condition.getName())) {
-            return named.isEmpty() ? Stream.of("volume") : named.stream();
+    /// An older node sends a message unless it finds all of its own labels in the entry.
+    private static List<String> forOlderNodes(List<FaultRecord> faults, Observation seen) {
+        var labels = new LinkedHashSet<String>();
+        for (var fault : faults) {
+            labels.add(fault.getNode().isEmpty() ? "volume" : NODE + fault.getNode());
+            labels.addAll(OlderReports.labelsIn(Subject.label(fault.getSubject())));
         }
-        return Stream.concat(named.stream(), condition.getNodesList().stream().map(node -> NODE + node));
-    }
-
-    /// A condition has not ended just because whoever reported it is silent.
-    private static boolean wouldShow(ClusterReport cluster, ToldCondition last) {
-        return knowsCopies(cluster) && cluster.getNodesList().stream()
-                .allMatch(node -> node.getState().equals("up") || !last.getSubjectsList().contains(NODE + node.getNode()));
-    }
-
-    private static boolean knowsCopies(ClusterReport cluster) {
-        return cluster.getServerAnswers() && (cluster.hasCopies() || cluster.getLastKnown().getDevicesCount() == 0);
+        seen.rowsOf(faults).stream().filter(row -> row.getSubjectsCount() == 1)
+                .forEach(row -> labels.addAll(OlderReports.labelsIn(row.getWhat())));
+        return List.copyOf(labels);
     }
 }

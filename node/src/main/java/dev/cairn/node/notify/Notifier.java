@@ -8,7 +8,6 @@ import dev.cairn.node.config.NotifyTarget;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
-import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
@@ -22,13 +21,9 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import java.util.Optional;
-import java.util.TreeMap;
 import java.util.function.Supplier;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -103,7 +98,7 @@ public final class Notifier implements AutoCloseable {
         var cluster = report.hasCluster() ? report.getCluster() : alone(report);
         var changes = ledger.observe(cluster, hold, nowNanos, Instant.now().getEpochSecond());
         if (!changes.isEmpty() && nowNanos - retryNanos >= 0 && Ledger.isSender(cluster.getNode(), peers)
-                && send(message(changes, cluster), nowNanos)) {
+                && send(new NotificationText(changes, ledger.faults(), cluster).with(whereToLook()), nowNanos)) {
             ledger.sent(changes);
         }
         publish();
@@ -115,33 +110,8 @@ public final class Notifier implements AutoCloseable {
         var cluster = ClusterReport.newBuilder().setHealth(report.getHealth());
         var lastName = ProcFiles.value(home.dir().resolve("node_id"));
         report.getConditionsList().forEach(found -> cluster.addConditions(ClusterConditions.row(found)
-                .addNodes(Ledger.isCrash(found.getName()) && !lastName.isEmpty() ? lastName : ProcFiles.hostName())));
+                .addNodes(Faults.isCrash(found.getName()) && !lastName.isEmpty() ? lastName : ProcFiles.hostName())));
         return cluster.build();
-    }
-
-    private Notification message(List<Ledger.Change> changes, ClusterReport cluster) {
-        var names = new TreeMap<String, List<String>>();
-        var lines = new ArrayList<String>();
-        if (changes.stream().flatMap(change -> change.found().stream()).anyMatch(ClusterCondition::getConsequence)) {
-            lines.addAll(List.of("cause: " + cluster.getOutage().getWhat(), "  what to do first: " + cluster.getOutage().getAction(), ""));
-        }
-        for (var change : changes) {
-            var kind = change.kind().name().toLowerCase(Locale.ROOT);
-            names.computeIfAbsent(kind, _ -> new ArrayList<>()).add(change.name());
-            lines.add(kind + ": " + change.name());
-            for (var found : change.found()) {
-                lines.add("  %s, from %s: %s".formatted(found.getSeverity(), String.join(", ", found.getNodesList()), found.getWhat()));
-                lines.add("  what to do: " + found.getAction());
-            }
-            lines.add("");
-        }
-        lines.add("health: " + cluster.getHealth());
-        if (cluster.hasCopies()) {
-            lines.add("survives: " + cluster.getCopies().getSurvives());
-        }
-        lines.add(whereToLook());
-        return Notification.of(names.entrySet().stream().map(kind -> kind.getKey() + " " + String.join(", ", kind.getValue()))
-                .collect(Collectors.joining("; ")), lines);
     }
 
     private String whereToLook() {

@@ -1,15 +1,29 @@
 package dev.cairn.node.status;
 
 import dev.cairn.proto.ConditionReport;
+import dev.cairn.proto.ConditionSubject;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.quorum.journal.SlotTrouble;
 import dev.cairn.tier.health.TierFinding;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
 
 /// One thing that is wrong with a node: a stable name for alert rules, what was found, and what to do about it.
 ///
 /// Both texts write commands as [Advice] describes, and the node completes them when it reports.
-public record Condition(Name name, String what, String action) {
+/// No code reads them. A condition that can hold for several disks, mirrors or the like names them with [#about].
+///
+/// @param lastResort the end of the action, for subjects that do not come back; may be empty
+public record Condition(Name name, String what, String action, List<ConditionSubject> subjects, String lastResort) {
+    /// A node sends its conditions to the others every second.
+    private static final int SUBJECTS_MAX = 200;
+
     public enum Severity { WARNING, CRITICAL }
+
+    public Condition(Name name, String what, String action) {
+        this(name, what, action, List.of(Subject.WHOLE.message()), "");
+    }
 
     /// With the usual action for this name.
     public Condition(Name name, String what) {
@@ -193,6 +207,11 @@ public record Condition(Name name, String what, String action) {
             this.action = action;
         }
 
+        /// Empty for a condition of a later version.
+        public static Optional<Name> of(String text) {
+            return Stream.of(values()).filter(name -> name.text().equals(text)).findFirst();
+        }
+
         public String text() {
             return name().toLowerCase(java.util.Locale.ROOT).replace('_', '-');
         }
@@ -203,14 +222,33 @@ public record Condition(Name name, String what, String action) {
             case DISK_FAILED -> Name.SLOT_OUT;
             case FILES_LOST -> Name.SLOT_RECOVERING;
             case CATCHING_UP, SOUND -> Name.SLOT_BEHIND;
-        }, trouble.what());
+        }, trouble.what()).about(Subject.Kind.SLOT.named(trouble.slot()));
+    }
+
+    public Condition about(Subject subject) {
+        return about(List.of(subject));
+    }
+
+    /// Without any subject, the condition stays about the whole node or volume.
+    public Condition about(List<Subject> all) {
+        var listed = Stream.concat(all.stream().limit(SUBJECTS_MAX), Stream.of(Subject.UNKNOWN).filter(_ -> all.size() > SUBJECTS_MAX));
+        return all.isEmpty() ? this : new Condition(name, what, action, listed.map(Subject::message).distinct().toList(), lastResort);
+    }
+
+    public Condition withLastResort(String steps) {
+        return steps.isEmpty() ? this : new Condition(name, what, action + ". " + steps, subjects, steps);
+    }
+
+    public ConditionReport report() {
+        var report = ConditionReport.newBuilder().setName(name.text()).setSeverity(name.severity.name().toLowerCase(java.util.Locale.ROOT))
+                .setWhat(what).setAction(action).addAllSubjects(subjects);
+        return (lastResort.isEmpty() ? report : report.setLastResort(lastResort)).build();
     }
 
     /// Also lowers the report's health to what this condition allows.
     public NodeReport.Builder addTo(NodeReport.Builder report) {
         if (name.severity == Severity.CRITICAL) report.setHealth("failed");
         else if (report.getHealth().equals("ok")) report.setHealth("warning");
-        return report.addConditions(ConditionReport.newBuilder().setName(name.text())
-                .setSeverity(name.severity.name().toLowerCase(java.util.Locale.ROOT)).setWhat(what).setAction(action));
+        return report.addConditions(report());
     }
 }

@@ -55,7 +55,7 @@ class CopiesViewTest {
     void a_disk_that_dies_beside_an_absent_machine_is_named() {
         var report = report("a", "a", "a", "a", "a", "a", "b");
         report.getDevicesBuilderList().forEach(found -> found.getDeviceBuilder().setOut(true));
-        assertThat(view(report, 2, 3).conditions().getFirst().what()).contains("device 0 on a", "device 6");
+        assertThat(view(report, 2, 3).conditions().getFirst().what()).contains("devices 0, 1, 2, 3, 4, 5 on a (", "device 6 on b (");
     }
 
     @Test

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.NodeReport;
@@ -55,7 +56,7 @@ class OutagesTest {
 
     @Test
     void a_dead_machine_is_one_problem_whose_first_command_starts_it() {
-        var report = with(List.of(new Condition(Name.SLOT_DOWN, "text", Name.SLOT_DOWN.action + ". If it is gone, 'cairn invite /a'"),
+        var report = with(List.of(new Condition(Name.SLOT_DOWN, "text").withLastResort("If it is gone, 'cairn invite /a'"),
                 new Condition(Name.DEVICE_OUT, "text"), new Condition(Name.TOO_FEW_COPIES, "text"), new Condition(Name.WAITING, "text")));
         assertThat(report.getOutage().getWhat()).isEqualTo("c has not answered for 1 min");
         assertThat(Advice.commandsIn(report.getOutage().getAction())).containsExactly("cairn up /c", "cairn invite /a");
@@ -92,7 +93,8 @@ class OutagesTest {
     @Test
     void nobody_is_told_to_start_a_node_that_reports_or_that_has_another_history() {
         assertThat(with(Name.SLOT_DOWN, Name.HISTORY_CONFLICT).hasOutage()).isFalse();
-        var recovered = with(List.of(new Condition(Name.DEVICE_OUT, "text", "do not start its node as it was")));
+        var recovered = with(List.of(new Condition(Name.DEVICE_OUT, "text")
+                .about(Subject.Kind.DEVICE.named(2).because(Subject.Cause.LEFT_BEHIND))));
         assertThat(recovered.hasOutage()).isFalse();
         assertThat(consequences(recovered)).isEmpty();
         nodes.get(2).setAgeMillis(0);

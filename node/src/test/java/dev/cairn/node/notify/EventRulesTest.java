@@ -2,6 +2,9 @@ package dev.cairn.node.notify;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.EventRecord;
 import dev.cairn.proto.NodeSummary;
@@ -73,9 +76,9 @@ class EventRulesTest {
         raise(b, "device-out", "out: device 1");
         assertThat(during(10)).containsExactly("1000 device-out began: out: device 1");
         a.getConditionsBuilder(0).setWhat("out: device 1, device 4");
-        assertThat(during(10)).containsExactly("1010 device-out spread: out: device 1, device 4");
+        assertThat(during(10)).containsExactly("1010 device-out spread to device 4: out: device 1, device 4");
         a.getConditionsBuilder(0).setWhat("out: device 4");
-        assertThat(during(10)).isEmpty();
+        assertThat(during(10)).containsExactly("1020 device-out is over for device 1, but lasts for device 4");
     }
 
     @Test
@@ -102,11 +105,22 @@ class EventRulesTest {
     void the_lack_of_a_reserve_does_not_end_because_a_disk_dies() {
         raise(a, "reserve-missing", "no room");
         assertThat(during(10)).hasSize(1);
+        raise(a.clearConditions(), "too-few-copies", "of 1M");
+        assertThat(during(60)).containsExactly("1010 too-few-copies began: of 1M");
         a.clearConditions();
-        copies = Optional.of(CopiesReport.newBuilder().setUnderprotectedBytes(1 << 20).build());
-        assertThat(during(60)).isEmpty();
-        copies = Optional.of(CopiesReport.getDefaultInstance());
-        assertThat(during(10)).containsExactly("1070 reserve-missing ended");
+        assertThat(during(10)).containsExactly("1070 reserve-missing ended", "1070 too-few-copies ended");
+    }
+
+    @Test
+    void the_stored_events_of_the_last_release_are_not_repeated() {
+        stored.add(EventRecord.newBuilder().setSubject("condition device-out").setState("device 1,present").build());
+        stored.add(EventRecord.newBuilder().setSubject("condition heap-low on b").setState("present").build());
+        rules = new EventRules(stored);
+        a.addConditions(new Condition(Name.DEVICE_OUT, "").about(Subject.Kind.DEVICE.named(1).because(Subject.Cause.FAILED)).report());
+        b.addConditions(new Condition(Name.HEAP_LOW, "").report());
+        assertThat(during(10)).isEmpty();
+        b.clearConditions();
+        assertThat(during(10)).containsExactly("1010 heap-low ended on b");
     }
 
     @Test
@@ -118,12 +132,13 @@ class EventRulesTest {
         raise(b, "node-crashed", "the node crashed at about 1970-01-01T00:16:34Z: it was killed");
         copies = Optional.of(CopiesReport.newBuilder().setRepairBytesLeft(1 << 20).setUnderprotectedBytes(1 << 20).build());
         assertThat(during(10)).containsExactly("1010 node b started, with version 1.0",
-                "994 node b crashed at about 1970-01-01T00:16:34Z: it was killed", "1010 a rebuild began, with 1M to copy");
+                "994 on b, the node crashed at about 1970-01-01T00:16:34Z: it was killed", "1010 a rebuild began, with 1M to copy");
         rules = new EventRules(stored);
         assertThat(during(10)).isEmpty();
         raise(b, "node-crashed", "the node crashed after 1970-01-01T00:17:05Z: it was killed");
         copies = Optional.of(CopiesReport.getDefaultInstance());
-        assertThat(during(10)).containsExactly("1025 node b crashed after 1970-01-01T00:17:05Z: it was killed", "1030 the rebuild ended");
+        assertThat(during(10))
+                .containsExactly("1025 on b, the node crashed after 1970-01-01T00:17:05Z: it was killed", "1030 the rebuild ended");
     }
 
     @Test

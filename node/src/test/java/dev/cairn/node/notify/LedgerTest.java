@@ -2,10 +2,17 @@ package dev.cairn.node.notify;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.node.cluster.ClusterConditions;
+import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterNode;
 import dev.cairn.proto.ClusterReport;
+import dev.cairn.proto.ConditionReport;
+import dev.cairn.proto.NotifierState;
+import dev.cairn.text.Json;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -17,11 +24,16 @@ class LedgerTest {
     private long nowSeconds;
 
     private static ClusterReport.Builder well() {
-        return ClusterReport.newBuilder().setServerAnswers(true);
+        return ClusterReport.newBuilder().setServerAnswers(true).setTiersKnown(true);
     }
 
     private static ClusterReport.Builder with(String name, String what) {
-        return well().addConditions(ClusterCondition.newBuilder().setName(name).setWhat(what).addNodes("a"));
+        return well().addConditions(row(name, what).addNodes("a"));
+    }
+
+    /// As an older node reports it. `MailHistoryTest` has the reports of this version.
+    private static ClusterCondition.Builder row(String name, String what) {
+        return ClusterConditions.row(ConditionReport.newBuilder().setName(name).setWhat(what).build());
     }
 
     private List<String> during(long seconds, ClusterReport.Builder cluster) {
@@ -50,7 +62,7 @@ class LedgerTest {
         for (int nr = 1; nr < 9; nr++) {
             var cluster = with("node-crashed", "the node crashed at about 2027-01-01T12:00:0%dZ: it was killed".formatted(nr));
             if (nr >= 3) {
-                cluster.addConditions(ClusterCondition.newBuilder().setName("crash-loop").addNodes("a"));
+                cluster.addConditions(row("crash-loop", "").addNodes("a"));
             }
             assertThat(during(10, cluster))
                     .isEqualTo(nr < 3 ? List.of("PROBLEM node-crashed") : nr == 3 ? List.of("PROBLEM crash-loop") : List.of());
@@ -70,7 +82,7 @@ class LedgerTest {
     void a_condition_of_the_volume_is_no_news_when_another_node_reports_it() {
         for (var name : List.of("data-low", "scrub-overdue", "reserve-missing")) {
             assertThat(during(200, with(name, ""))).contains("PROBLEM " + name);
-            assertThat(during(200, well().addConditions(ClusterCondition.newBuilder().setName(name).addNodes("b")))).isEmpty();
+            assertThat(during(200, well().addConditions(row(name, "").addNodes("b")))).isEmpty();
         }
     }
 
@@ -87,5 +99,36 @@ class LedgerTest {
         assertThat(during(200, well().setServerAnswers(false))).isEmpty();
         assertThat(during(200, well().addNodes(ClusterNode.newBuilder().setNode("a").setState("stale")))).isEmpty();
         assertThat(during(200, well())).containsExactly("RESOLVED disk-decaying");
+    }
+
+    private static ClusterReport.Builder typed(Condition... conditions) {
+        return well().addAllConditions(
+                Stream.of(conditions).map(one -> ClusterConditions.row(one.report()).addNodes("a").build()).toList());
+    }
+
+    @Test
+    void an_upgrade_repeats_no_message_and_misses_no_later_one() throws IOException {
+        ledger.merge(Json.read("""
+                {"told": {"device-out": {"serial": "3", "subjects": ["device 1"]}, "mirror-behind": {"serial": "1", "subjects": ["volume"]},
+                          "device-error": {"serial": "1", "subjects": ["node a"]}, "data-low": {"serial": "2"},
+                          "node-crashed": {"serial": "1", "subjects": ["node a", "crashed at about 2027-01-01T12:00:00Z"]}}}
+                """, NotifierState.newBuilder()).getToldMap());
+        var out = new Condition(Name.DEVICE_OUT, "").about(Subject.Kind.DEVICE.named(1).because(Subject.Cause.FAILED));
+        var late = new Condition(Name.MIRROR_BEHIND, "").about(Subject.Kind.MIRROR.named("far"));
+        var error = new Condition(Name.DEVICE_ERROR, "").about(Subject.Kind.DISK.named("/dev/sdb"));
+        var crash = new Condition(Name.NODE_CRASHED, "").about(Subject.Kind.CRASH.named("2027-01-01T12:00:00Z"));
+        assertThat(during(200, typed(out, late, crash).addConditions(row("device-error", "it fails").addNodes("a")))).isEmpty();
+        assertThat(during(200, typed(out, late, crash, error))).isEmpty();
+        assertThat(during(200, typed(out, late, crash, late.about(Subject.Kind.MIRROR.named("near")))))
+                .containsExactly("PROBLEM mirror-behind", "RESOLVED device-error");
+    }
+
+    @Test
+    void an_older_node_finds_its_labels_in_the_entries() {
+        during(200, typed(new Condition(Name.DEVICE_OUT, "out: devices 1, 2, 3")
+                        .about(Stream.of(1, 2, 3).map(Subject.Kind.DEVICE::named).toList()),
+                new Condition(Name.SLOTS_MISSING, "missing: slot 1 at b, slot 2 at c")));
+        assertThat(ledger.told().get("device-out").getSubjectsList()).contains("device 1", "device 2", "device 3");
+        assertThat(ledger.told().get("slots-missing").getSubjectsList()).contains("node a", "slot 1", "slot 2");
     }
 }

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.NotifyTarget;
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
@@ -50,7 +51,8 @@ class NotifierTest {
 
     private List<String> subjectsAfterMinutesWith(String... conditions) throws IOException {
         var cluster = ClusterReport.newBuilder().setServerAnswers(true);
-        Stream.of(conditions).forEach(name -> cluster.addConditionsBuilder().setName(name).setAction("mend it").addNodes("c"));
+        Stream.of(conditions).forEach(name -> cluster.addConditionsBuilder().setName(name).setAction("mend it").addNodes("c")
+                .addSubjects(Subject.WHOLE.message()));
         return subjectsAfterMinutesOf(cluster);
     }
 
@@ -83,7 +85,7 @@ class NotifierTest {
         start("a");
         var cluster = ClusterReport.newBuilder().setServerAnswers(true);
         cluster.getOutageBuilder().setWhat("c does not answer").setAction("start it");
-        cluster.addConditionsBuilder().setName("slot-down").setConsequence(true);
+        cluster.addConditionsBuilder().setName("slot-down").setConsequence(true).addSubjects(Subject.WHOLE.message());
         assertThat(subjectsAfterMinutesOf(cluster)).containsExactly("problem slot-down");
         assertThat(dir.resolve("body")).content().startsWith("cause: c does not answer\n  what to do first: start it\n");
     }

@@ -2,6 +2,7 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.server.core.ArchiveStatus;
+import dev.cairn.quorum.state.LimitTable;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -16,14 +17,14 @@ import java.util.Optional;
 /// @param runsByLevel number of live runs, level 0 (commit logs) first
 /// @param mergeDebt   metadata blocks of commit logs that wait for a merge
 /// @param mergeJobs   that are out with mounts
-/// @param exceeded    soft limits, in words
+/// @param exceeded    soft limits
 /// @param archive     files that are elsewhere, and their agents
 /// @param scheduleTrouble why a scheduled snapshot cannot be made; empty when all are
 /// @param longestStep of the last minute or two, without the waits for the journal
 /// @param restarts    why the server keeps restarting; empty when it does not
 public record ServerStatus(Phase phase, Optional<String> problem, Instant since, long term, int slot, int mounts,
         SpaceReport space, boolean metadataLow, boolean dataLow, boolean dataComes, List<Integer> runsByLevel, long mergeDebt,
-        int mergeJobs, long requests, long batches, List<String> exceeded, ArchiveStatus archive, String scheduleTrouble,
+        int mergeJobs, long requests, long batches, List<LimitTable.Excess> exceeded, ArchiveStatus archive, String scheduleTrouble,
         Duration longestStep, String restarts) {
     public enum Phase {
         /// Recovering from the journal, or waiting before it is tried again.

@@ -55,16 +55,18 @@ public final class LimitTable {
         return totals.message(total).toBuilder().setLimits(limits.get(total)).build();
     }
 
-    /// What has gone beyond a soft limit, in words.
-    public List<String> exceeded() {
-        var exceeded = new ArrayList<String>();
+    /// A total that has gone beyond a soft limit, and a sentence about that.
+    public record Excess(Total total, String what) {}
+
+    public List<Excess> exceeded() {
+        var exceeded = new ArrayList<Excess>();
         limits.forEach((total, limit) -> {
             long files = totals.count(total, Total.FILES), blocks = total.size(place -> totals.count(total, place));
             if (limit.getSoftFiles() != 0 && files > limit.getSoftFiles())
-                exceeded.add("%s has %d files, its soft limit is %d".formatted(total.text(), files, limit.getSoftFiles()));
+                exceeded.add(new Excess(total, "%s has %d files, its soft limit is %d".formatted(total.text(), files, limit.getSoftFiles())));
             if (limit.getSoftBlocks() != 0 && blocks > limit.getSoftBlocks())
-                exceeded.add(total.kind() == TotalCounts.Kind.XATTR ? "%s has the sum %d, its soft limit is %d".formatted(total.text(), blocks, limit.getSoftBlocks())
-                        : "%s has %.1f MiB, its soft limit is %.1f MiB".formatted(total.text(), blocks / 256.0, limit.getSoftBlocks() / 256.0));
+                exceeded.add(new Excess(total, total.kind() == TotalCounts.Kind.XATTR ? "%s has the sum %d, its soft limit is %d".formatted(total.text(), blocks, limit.getSoftBlocks())
+                        : "%s has %.1f MiB, its soft limit is %.1f MiB".formatted(total.text(), blocks / 256.0, limit.getSoftBlocks() / 256.0)));
         });
         return exceeded;
     }
