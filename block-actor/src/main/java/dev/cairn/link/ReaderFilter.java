@@ -59,7 +59,7 @@ public final class ReaderFilter {
                     commit_log refill claim_merge complete_merge abandon_merge exchange_seqs process_ended contents_came take_waits
                     fail_waits await_full resize read_state fence_mount find_mount mend_totals set_limits change_snapshots cut_step_done
                     raise_format slots_heard give_up_nodes devices_heard manage_clients"""),
-            fields(NodeRequest.getDescriptor(), "introduce refuse_mount"),
+            fields(NodeRequest.getDescriptor(), "introduce refuse_mount exchange_events"),
             fields(DeviceRequest.getDescriptor(), "write flush start_write_back discard verify"));
 
     /// The same for the fields of the permitted kinds. An honest reader leaves these out, and has to work without them.

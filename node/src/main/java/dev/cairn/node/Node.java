@@ -19,6 +19,7 @@ import dev.cairn.node.host.Rebinder;
 import dev.cairn.node.layout.RescueDevices;
 import dev.cairn.node.notify.ConditionLog;
 import dev.cairn.node.notify.EventLog;
+import dev.cairn.node.notify.EventRelay;
 import dev.cairn.node.notify.Notifier;
 import dev.cairn.node.notify.RecentLosses;
 import dev.cairn.node.restart.Handover;
@@ -32,6 +33,7 @@ import dev.cairn.node.systemd.TierAgents;
 import dev.cairn.node.volume.LocalMount;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.ClusterEvent;
+import dev.cairn.proto.CommandRecord;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
@@ -95,6 +97,7 @@ final class Node implements ManagedNode, AutoCloseable {
     private AdminHttp http;
     private volatile LocalVolume volume;
     private volatile ClusterWatch cluster;
+    private volatile Optional<EventRelay> relay = Optional.empty();
     private final CompletableFuture<Void> started = new CompletableFuture<>();
     private volatile boolean hasStarted;    // `started` also completes after a failure
     private boolean stopped;    // guarded by this: a second order to stop finds nothing to do
@@ -131,6 +134,8 @@ final class Node implements ManagedNode, AutoCloseable {
             LOG.info("volume {} on {}, {}", volume.devices().label().fsidText(), config.volume().source(), volume.server().where());
             node.cluster = new ClusterWatch(volume, new VolumeHealth(volume, node.meters), node::status, node::advice, node::addToSummary);
             node.cluster.start();
+            node.relay = Optional.of(new EventRelay(volume, state));
+            node.relay.ifPresent(EventRelay::start);
             new NodeMetrics(node).bind();
             node.history.start();
             stoppable.accept(node);
@@ -296,6 +301,7 @@ final class Node implements ManagedNode, AutoCloseable {
     private Optional<String> takeAway(Path dir, boolean lazy) throws IOException {
         // A scrub that has just finished is known only to this mount.
         if (cluster != null) cluster.announce();
+        relay.ifPresent(EventRelay::takeCommands);
         Optional<String> uncommitted;
         unmounting.readLock().lock();
         try {
@@ -446,7 +452,12 @@ final class Node implements ManagedNode, AutoCloseable {
 
     @Override
     public List<ClusterEvent> events() {
-        return events.events();
+        return relay.map(EventRelay::look).map(events::eventsWith).orElseGet(events::events);
+    }
+
+    @Override
+    public void record(CommandRecord command) {
+        relay.ifPresent(running -> running.record(command));
     }
 
     @Override
@@ -485,6 +496,7 @@ final class Node implements ManagedNode, AutoCloseable {
         agents.close();
         host.close();
         logger.close();
+        relay.ifPresent(EventRelay::close);
         notifier.ifPresent(Notifier::close);
         try {
             if (cluster != null && wanted == null) cluster.awaitOtherMounts();

@@ -5,6 +5,7 @@ import dev.cairn.filesystem.Entry;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
+import dev.cairn.filesystem.Paths;
 import dev.cairn.transaction.items.Items;
 import java.util.ArrayList;
 import java.util.List;
@@ -23,6 +24,21 @@ public final class Listing {
 
     public static Optional<Inode> inode(Items items, long ino) {
         return Optional.ofNullable(Inodes.loadOrNull(items, ino));
+    }
+
+    /// One path of a file or directory, from the volume's root.
+    public static Optional<byte[]> path(Items items, long ino) {
+        return Optional.ofNullable(new Paths(items, Inode.ROOT_INO, _ -> {}).of(ino));
+    }
+
+    /// The inodes that have blocks and no name, among the first `most` orphans.
+    public static List<Inode> unlinked(Items items, int most) {
+        var found = new ArrayList<Inode>();
+        var cursor = items.scan(Keys.orphan(0), Keys.orphan(-1));
+        for (int seen = 0; seen < most && cursor.next(); seen++) {
+            inode(items, cursor.key().first()).filter(inode -> inode.nlink == 0 && inode.onlineBlocks > 0).ifPresent(found::add);
+        }
+        return found;
     }
 
     /// The first names of a directory, in the order of readdir. An inode that is no directory has none.

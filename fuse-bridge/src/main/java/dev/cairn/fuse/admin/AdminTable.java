@@ -46,6 +46,11 @@ final class AdminTable {
             case SEARCH_XATTRS -> new Row(QUESTION, ROOT, AdminQueries::searchXattrs);
             case WALK_XATTR_INDEX -> new Row(QUESTION, ROOT, AdminQueries::walkXattrIndex);
 
+            case RECORD_COMMAND -> new Row(QUESTION, OPERATOR, (call, _) -> {
+                if (!call.request.calls.commands.offer(call.asked.getRecordCommand())) {
+                    throw new AdminCall.Refusal(Errno.EAGAIN, "too many commands wait to be recorded");
+                }
+            });
             case SYNC_MOUNT -> new Row(ORDER, ANYONE, AdminOrders::syncMount);
             case SET_PROJECT -> new Row(ORDER, ROOT, AdminOrders::setProject);
             case SET_LIMITS -> new Row(ORDER, ROOT, AdminOrders::setLimits);

@@ -29,6 +29,7 @@ import dev.cairn.fuse.wire.CachePolicy;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.fuse.wire.OlderKernel;
 import dev.cairn.linux.Libc;
+import dev.cairn.proto.CommandRecord;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
@@ -41,6 +42,8 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
@@ -108,6 +111,8 @@ public final class Calls implements RequestHandler {
     public final LentStandIns lentStandIns;
     public final Coherence coherence;
     public final Losses losses;
+    /// The commands that have reported a change, until the node takes them for its events.
+    public final BlockingQueue<CommandRecord> commands = new ArrayBlockingQueue<>(256);
     final Counter checksumErrors;
     final Prefetcher prefetcher;
     /// Makes the call for one of Cairn's own ioctls.

@@ -19,6 +19,7 @@ import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.fuse.wire.OlderKernel;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
+import dev.cairn.proto.CommandRecord;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.Submitter;
@@ -29,6 +30,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
+import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -426,5 +428,10 @@ public final class FuseSession {
             mount.closeAbortFile();
             ended.complete(end);
         }
+    }
+
+    /// See [Calls#commands].
+    public Queue<CommandRecord> commands() {
+        return calls.commands;
     }
 }

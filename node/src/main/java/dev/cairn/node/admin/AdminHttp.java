@@ -194,7 +194,10 @@ public final class AdminHttp implements AutoCloseable {
             throw new QuorumException("this node has only a read-only key; run the command on a machine of the cluster");
         if (!ReadOnlyOrders.includes(path, query)) requireWritable(query);
         if (ORDERS_FOR_THE_SERVER.contains(path)) node.volume().question().awaitServer(FAILOVER_WITHIN);
-        return json(200, order.run(query));
+        var command = RecordedOrders.of(path, query);
+        var answer = order.run(query);
+        command.ifPresent(node::record);
+        return json(200, answer);
     }
 
     /// Only the command knows whether it was given a read-only bind mount, and it names that as `read_only_mount`.

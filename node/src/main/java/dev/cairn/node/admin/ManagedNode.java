@@ -5,6 +5,7 @@ import dev.cairn.node.status.HistoryRecorder;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.ClusterEvent;
+import dev.cairn.proto.CommandRecord;
 import dev.cairn.proto.NodeReport;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
@@ -40,6 +41,8 @@ public interface ManagedNode {
     NodeReport report();
 
     List<ClusterEvent> events();
+
+    void record(CommandRecord command);
 
     CopyOrders copyOrders();
 

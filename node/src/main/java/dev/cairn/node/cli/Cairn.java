@@ -4,6 +4,7 @@ import com.google.protobuf.MessageOrBuilder;
 import dev.cairn.block.Formats;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
+import dev.cairn.proto.CommandRecord;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Json;
 import dev.cairn.text.Reason;
@@ -190,13 +191,16 @@ public final class Cairn implements Callable<Integer> {
         @Override
         public final Integer call() throws Exception {
             try {
-                run();
+                CommandHistory.run(this);
             } catch (OutOfMemoryError e) {
                 throw new CommandFailure("out of memory (%s) with a heap of %s; CAIRN_HEAP gives compare, mirror, check, recover, upgrade and up more"
                         .formatted(e.getMessage(), Bytes.human(Runtime.getRuntime().maxMemory())), e);
             }
             return exitCode;
         }
+
+        /// Makes an event of a command that [CommandHistory] lists, after it has run.
+        protected void record(CommandRecord command) {}
 
         /// The command goes on. Of several codes the highest counts.
         public void exitWith(int code) {

@@ -10,6 +10,7 @@ import dev.cairn.node.config.Advice;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.CommandRecord;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.SnapshotList;
@@ -45,6 +46,13 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
         if (subject == null) return super.advice();
         var path = environment().absolute(subject);
         return super.advice().withDir(mountAround(path).orElse(path));
+    }
+
+    @Override
+    protected void record(CommandRecord command) {
+        if (subject == null) return;
+        var path = environment().absolute(subject);
+        CommandHistory.recordAt(this, mountAround(path).orElse(path), command);
     }
 
     private static Optional<Path> mountAround(Path path) {

@@ -11,6 +11,7 @@ import dev.cairn.proto.EventRecord;
 import dev.cairn.proto.FaultRecord;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
+import dev.cairn.proto.SharedEvent;
 import dev.cairn.text.Json;
 import dev.cairn.text.Reason;
 import java.io.IOException;
@@ -23,6 +24,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -88,7 +90,13 @@ public final class EventLog {
 
     /// The oldest first.
     public List<ClusterEvent> events() {
-        return records.stream().map(EventRecord::getEvent).sorted(Comparator.comparingLong(ClusterEvent::getAtSec)).toList();
+        return eventsWith(new SharedEventFile(state).read());
+    }
+
+    /// For a running node, which has the shared events in memory.
+    public List<ClusterEvent> eventsWith(List<SharedEvent> shared) {
+        return Stream.concat(records.stream().map(EventRecord::getEvent), shared.stream().map(SharedEvent::getEvent))
+                .sorted(Comparator.comparingLong(ClusterEvent::getAtSec)).toList();
     }
 
     /// See [EventRules#observe].
@@ -149,11 +157,15 @@ public final class EventLog {
     }
 
     private static EventRecord shortened(EventRecord record) {
-        var what = Notification.printable(record.getEvent().getWhat());
+        return record.toBuilder().setEvent(record.getEvent().toBuilder().setWhat(shortened(record.getEvent().getWhat()))).build();
+    }
+
+    static String shortened(String text) {
+        var what = Notification.printable(text);
         if (what.codePointCount(0, what.length()) > WHAT_CHARS_MAX) {
             what = what.substring(0, what.offsetByCodePoints(0, WHAT_CHARS_MAX)) + " ...";
         }
-        return record.toBuilder().setEvent(record.getEvent().toBuilder().setWhat(what)).build();
+        return what;
     }
 
     private void keep(List<EventRecord> fresh) {

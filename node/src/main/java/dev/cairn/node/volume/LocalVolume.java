@@ -21,6 +21,7 @@ import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.quorum.access.Presence;
 import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.quorum.access.SharedEvents;
 import dev.cairn.quorum.access.SlotDoor;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.util.Poll;
@@ -54,6 +55,7 @@ public final class LocalVolume {
     private volatile boolean slotLost;
     private final Presence presence;
     public final NodeSummaries summaries;
+    public final SharedEvents events = new SharedEvents();
     private volatile SlotTable slotTable;
     private final SecretKeeper secrets;
     private final Consumer<Path> unmounted;
@@ -76,7 +78,7 @@ public final class LocalVolume {
         devices.start();
         secrets.start(server::isRefused);
         summaries = node.summaries;
-        var service = new NodeService(() -> new NodeService.Description(devices.label(), server), node.neighbours, devices::fence, summaries);
+        var service = new NodeService(() -> new NodeService.Description(devices.label(), server), node.neighbours, devices::fence, summaries, events);
         services.put(NodeService.NUMBER, service);
         services.put(Sweeps.SERVICE, Sweeps.service(() -> mounted().map(mounted -> mounted.scrubber)));
         door = devices.listen(server, new LinkSettings(secrets.fsid, secrets.keyring, services)).map(node::opened);

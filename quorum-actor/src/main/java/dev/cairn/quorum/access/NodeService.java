@@ -14,6 +14,7 @@ import dev.cairn.proto.Introduced;
 import dev.cairn.proto.MountRefused;
 import dev.cairn.proto.NodeRequest;
 import dev.cairn.proto.RefuseMount;
+import dev.cairn.proto.SharedEventList;
 import dev.cairn.proto.SummariesExchanged;
 import dev.cairn.proto.VolumeDescribed;
 import dev.cairn.quorum.server.ServerStatus;
@@ -45,11 +46,13 @@ public final class NodeService implements LinkService {
     private final Neighbours neighbours;
     private final LongFunction<CompletionStage<Void>> gates;
     private final NodeSummaries summaries;
+    private final SharedEvents events;
 
     /// @param neighbours learn who introduces himself
     /// @param gates      see [NodeFencing]
     public NodeService(Supplier<Description> description, Neighbours neighbours, LongFunction<CompletionStage<Void>> gates,
-            NodeSummaries summaries) {
+            NodeSummaries summaries, SharedEvents events) {
+        this.events = events;
         this.description = description;
         this.neighbours = neighbours;
         this.gates = gates;
@@ -76,6 +79,11 @@ public final class NodeService implements LinkService {
                 .map(link -> link.ask(NUMBER, link.clientKeyId() == 0 ? request : ReaderFilter.stripped(request), SummariesExchanged.parser())
                         .thenAccept(summaries::heard).exceptionally(_ -> null))
                 .map(CompletionStage::toCompletableFuture).toArray(CompletableFuture<?>[]::new));
+    }
+
+    /// A slot before version 0.9 answers with a failure.
+    public static CompletionStage<Void> exchangeEvents(Link link, SharedEvents events) {
+        return events.exchange(list -> link.ask(NUMBER, NodeRequest.newBuilder().setExchangeEvents(list).build(), SharedEventList.parser()));
     }
 
     /// Asks the other side to refuse the mount's I/O. Done when it does, and all that had begun has ended.
@@ -108,6 +116,7 @@ public final class NodeService implements LinkService {
                 else request.fail(String.valueOf(failure.getMessage()));
             });
             case EXCHANGE_SUMMARIES -> request.reply(summaries.answer(asked.getExchangeSummaries()));
+            case EXCHANGE_EVENTS -> request.reply(events.answer(asked.getExchangeEvents()));
             case BODY_NOT_SET -> request.fail("this node does not know the question");
         }
     }

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import com.google.protobuf.Message;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.CommandHistory;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
@@ -28,6 +29,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -216,7 +218,10 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
     /// @throws CommandFailure with the node's own words when it refuses
     <B extends Message.Builder> B order(String path, Duration within, B into) throws IOException {
         var through = readOnlyMount.map(dir -> (path.contains("?") ? "&" : "?") + "read_only_mount=" + encoded(dir));
-        var answer = call("POST", path + through.orElse(""), within);
+        var full = path + through.orElse("");
+        var command = CommandHistory.running().map(record -> (full.contains("?") ? "&" : "?") + "command="
+                + Base64.getUrlEncoder().withoutPadding().encodeToString(record.toByteArray()));
+        var answer = call("POST", full + command.orElse(""), within);
         if (answer.code != 200) throw new CommandFailure(answer.read(OrderReply.newBuilder()).getRefused());
         return answer.read(into);
     }

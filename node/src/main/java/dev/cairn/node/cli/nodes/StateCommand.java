@@ -2,11 +2,15 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.CommandHistory;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.layout.PairNames;
+import dev.cairn.node.notify.SharedEventFile;
+import dev.cairn.proto.CommandRecord;
+import dev.cairn.text.Reason;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -66,6 +70,17 @@ abstract class StateCommand extends Cairn.Subcommand {
             throw new CommandFailure("cannot look for the volume's journal: " + e, e);
         }
         return journals;
+    }
+
+    /// A running node records its orders itself. Devices that are named without --state may belong to another volume than the default one.
+    @Override
+    protected void record(CommandRecord command) {
+        if (stateOption == null && spec.commandLine().getParseResult().hasMatchedPositional(0)) return;
+        try {
+            if (state().exists() && !state().nodeAlive()) new SharedEventFile(state()).append(command);
+        } catch (IOException e) {
+            CommandHistory.warn(this, Reason.of(e));
+        }
     }
 
     @Override

@@ -8,6 +8,7 @@ import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.CommandHistory;
 import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.Size;
@@ -170,6 +171,7 @@ final class UpCommand extends StateCommand {
         report(state, dir);
         boot.hint().ifPresent(hint -> print("at boot    %s", hint));
         if (listen != null) reportCluster(state, dir);
+        if (resizes) CommandHistory.running().ifPresent(command -> CommandHistory.recordAt(this, dir, command));
         if (resizes) SizeOutlook.ofPresent(NodeClient.mountedAt(environment(), dir))
                 .ifPresent(outlook -> advise("size       %s", SizeOutlook.text(outlook)));
     }

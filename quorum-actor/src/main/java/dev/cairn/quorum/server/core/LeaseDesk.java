@@ -3,15 +3,19 @@ package dev.cairn.quorum.server.core;
 import dev.cairn.link.TokenBucket;
 import dev.cairn.proto.ServerEvent.MountGone.Cause;
 import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.server.decision.Eviction;
 import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.quorum.server.decision.NodeTable;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.quorum.state.SlotId;
 import java.time.Duration;
+import java.util.ArrayDeque;
 import java.util.Comparator;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -28,6 +32,8 @@ import java.util.stream.Collectors;
 final class LeaseDesk {
     /// Each is a batch of events.
     private static final int GIVEN_UP_PER_TICK = 4;
+    /// The node looks at them every second.
+    private static final int EVICTIONS_KEPT = 64;
 
     private final ServerState state;
     private final ServerSettings settings;
@@ -46,6 +52,7 @@ final class LeaseDesk {
     private final Set<Long> shutOut = new HashSet<>();
     /// Every rid that this server has had fenced, also of mounts that are gone. The gates refuse them for good.
     private final Set<Long> fenced = new HashSet<>();
+    private final Deque<Eviction> evictions = new ArrayDeque<>();
     private long termStarted, lastTick;
     /// When a network returns, its mounts return one by one. The first must not cost the others their locks.
     private long reprieveEnds;
@@ -128,7 +135,11 @@ final class LeaseDesk {
             // It is heard, but never said what it holds, and others wait for that.
             boolean mute = locks.isUnknown(rid) && nowNanos - termStarted > lease && nowNanos - reprieveEnds >= 0
                     && locks.waitsForUnknown();
-            if ((silent || mute) && count++ < GIVEN_UP_PER_TICK) giveUp(draft, rid, Cause.LEASE_ENDED);
+            if ((silent || mute) && count++ < GIVEN_UP_PER_TICK) {
+                noteEviction(rid, !isSilent(rid, nowNanos) ? "has not told the new server its locks" : "was silent for %d s%s".formatted(
+                        Duration.ofNanos(silentNanos(rid, nowNanos)).toSeconds(), awaited.contains(rid) ? " while others waited for it" : ""), 0);
+                giveUp(draft, rid, Cause.LEASE_ENDED);
+            }
         }
     }
 
@@ -136,6 +147,7 @@ final class LeaseDesk {
     void giveUp(DecisionDraft draft, long rid, Cause cause) {
         var before = givenUp.get(rid);
         if (before != null && (before != Cause.LEASE_ENDED || cause == before)) return;
+        if (cause == Cause.LEASE_ENDED) noteEviction(rid, "was silent", 0);
         givenUp.put(rid, cause);
         fence(draft, rid);
     }
@@ -147,7 +159,24 @@ final class LeaseDesk {
 
     /// The devices refuse the mount's node. Its lease is not renewed, and it is fenced when that has ended.
     void shutOut(long rid) {
+        shutOut(rid, isHeard(rid) ? "is no longer admitted" : "was silent", 0);
+    }
+
+    /// The same with a reason and a file for the operator: see [Eviction].
+    void shutOut(long rid, String why, long ino) {
+        noteEviction(rid, why, ino);
         if (givenUp.putIfAbsent(rid, Cause.LEASE_ENDED) == null) shutOut.add(rid);
+    }
+
+    /// The first reason counts.
+    private void noteEviction(long rid, String why, long ino) {
+        if (!lives(rid) || evictions.stream().anyMatch(known -> known.rid() == rid)) return;
+        if (evictions.size() == EVICTIONS_KEPT) evictions.removeFirst();
+        evictions.add(new Eviction(rid, state.mounts().get(rid).nodeId, why, ino));
+    }
+
+    List<Eviction> evictions() {
+        return List.copyOf(evictions);
     }
 
     /// Again, until it is done.

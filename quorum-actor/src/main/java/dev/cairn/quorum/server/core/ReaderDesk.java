@@ -312,7 +312,7 @@ final class ReaderDesk {
             charge(rid, FREED_WITHIN.toNanos(), nowNanos);
             LOG.warn("the read-only mount {} is evicted, because it {}", "%016x".formatted(rid) + " of " + nodeOf(rid), why);
             evictions.merge(ReaderFilter.rid(rid, 0), 1, Integer::sum);
-            leases.shutOut(rid);
+            leases.shutOut(rid, why, 0);
         }
     }
 

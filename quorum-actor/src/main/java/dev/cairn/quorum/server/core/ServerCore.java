@@ -11,6 +11,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.server.decision.Decision;
 import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.server.decision.Eviction;
 import dev.cairn.quorum.server.decision.NodeTable;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.server.replication.ChunkDesks;
@@ -474,5 +475,10 @@ public final class ServerCore {
             if (incarnations.contains(mount.nodeIncarnation) && !mount.served) leases.shutOut(rid);
         });
         return draft.take();
+    }
+
+    /// The latest ones of this term.
+    public List<Eviction> evictions() {
+        return leases.evictions();
     }
 }
