@@ -8,10 +8,13 @@ import com.google.protobuf.WireFormat;
 import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.AwaitContents;
 import dev.cairn.proto.BlockRange;
+import dev.cairn.proto.CallCounts;
+import dev.cairn.proto.Caller;
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.ExchangeSummaries;
 import dev.cairn.proto.FileLock;
+import dev.cairn.proto.FileUse;
 import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.GetSnapshots;
@@ -24,10 +27,13 @@ import dev.cairn.proto.LockDelegation;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.LockMode;
 import dev.cairn.proto.LockName;
+import dev.cairn.proto.LockUse;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.MountActivity;
 import dev.cairn.proto.NodeRequest;
 import dev.cairn.proto.OpenDevice;
 import dev.cairn.proto.Park;
+import dev.cairn.proto.ProgramCalls;
 import dev.cairn.proto.ReadBytes;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.ReleaseLock;
@@ -58,7 +64,7 @@ public final class ReaderFilter {
             fields(ServerRequest.getDescriptor(), """
                     commit_log refill claim_merge complete_merge abandon_merge exchange_seqs process_ended contents_came take_waits
                     fail_waits await_full resize read_state fence_mount find_mount mend_totals set_limits change_snapshots cut_step_done
-                    raise_format slots_heard give_up_nodes devices_heard manage_clients"""),
+                    raise_format slots_heard give_up_nodes devices_heard manage_clients get_activity"""),
             fields(NodeRequest.getDescriptor(), "introduce refuse_mount exchange_events"),
             fields(DeviceRequest.getDescriptor(), "write flush start_write_back discard verify"));
 
@@ -85,7 +91,7 @@ public final class ReaderFilter {
             fields(ServerRequest.getDescriptor(), """
                     protocol fsid rid request_nr register_mount renew_lease farewell park acquire_lock release_locks find_users in_use
                     lock_file stop_waiting await_contents list_waits follow_map get_manifest get_space_report get_horizon get_mounts
-                    get_totals get_snapshots manage_copies"""),
+                    get_totals get_snapshots manage_copies mount_activity"""),
             fields(RegisterMount.getDescriptor(), """
                     node_id node_incarnation again held file_locks refused_rid served term more version format_max"""),
             fields(HeldLock.getDescriptor(), "name mode seq keep"),
@@ -110,6 +116,12 @@ public final class ReaderFilter {
             fields(TotalCounts.getDescriptor(), "kind id second third"),
             fields(GetSnapshots.getDescriptor(), "name nr after_nr sizes manifest lease"),
             fields(ManageCopies.getDescriptor(), "wants_usage wants_epochs"),
+            fields(MountActivity.getDescriptor(), "survey window_millis total programs locks omitted_locks held_inos deleted"),
+            fields(CallCounts.getDescriptor(), "calls read_bytes written_bytes"),
+            fields(ProgramCalls.getDescriptor(), "caller counts"),
+            fields(Caller.getDescriptor(), "pid uid program"),
+            fields(LockUse.getDescriptor(), "ino caller flock write first last waited_millis"),
+            fields(FileUse.getDescriptor(), "ino caller path"),
             fields(NodeRequest.getDescriptor(), "describe_volume exchange_summaries"),
             fields(ExchangeSummaries.getDescriptor(), "wants_all"),
             fields(DeviceRequest.getDescriptor(), "opener map_version priority open read"),

@@ -42,9 +42,14 @@ public final class ProcFiles {
         return Stream.ofNullable(directory.toFile().list()).flatMap(Stream::of).map(directory::resolve);
     }
 
-    /// Names the process of this directory for a message.
+    /// The name that the process of this directory has chosen. It may have any characters.
+    public static String program(Path process) {
+        return new String(value(process.resolve("comm")).getBytes(StandardCharsets.ISO_8859_1), StandardCharsets.UTF_8);
+    }
+
+    /// Names the process of this directory for a message. Control characters become question marks, as in ps(1).
     public static String describe(Path process) {
-        var program = new String(value(process.resolve("comm")).getBytes(StandardCharsets.ISO_8859_1), StandardCharsets.UTF_8);
+        var program = program(process).replaceAll("[\\p{C}\\p{Zl}\\p{Zp}]", "?");
         return "%s (%s)".formatted(program.isEmpty() ? "a process" : program, process.getFileName());
     }
 }

@@ -135,6 +135,11 @@ public final class Inode {
         return (flags & DELETED) != 0;
     }
 
+    /// The space that the contents take on the disks.
+    public long allocatedBytes() {
+        return (onlineBlocks + unwrittenBlocks) * Sizes.BLOCK_BYTES;
+    }
+
     /// For st_blocks, in the 512 bytes that stat counts in.
     public long sectors() {
         return (onlineBlocks + offlineBlocks + unwrittenBlocks) * (Sizes.BLOCK_BYTES / 512);

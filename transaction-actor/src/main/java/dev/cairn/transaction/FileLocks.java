@@ -1,6 +1,8 @@
 package dev.cairn.transaction;
 
+import dev.cairn.proto.Caller;
 import dev.cairn.proto.FileLock;
+import dev.cairn.proto.LockUse;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -52,6 +54,12 @@ public final class FileLocks {
 
     public List<FileLock> all() {
         return files.values().stream().flatMap(List::stream).toList();
+    }
+
+    /// The lock for `cairn top`.
+    public static LockUse.Builder use(FileLock lock) {
+        return LockUse.newBuilder().setIno(lock.getIno()).setCaller(Caller.newBuilder().setPid(lock.getPid())).setFlock(lock.getFlock())
+                .setWrite(lock.getWrite()).setFirst(lock.getFirst()).setLast(lock.getLast());
     }
 
     public static boolean ofOneOwner(FileLock a, FileLock b) {

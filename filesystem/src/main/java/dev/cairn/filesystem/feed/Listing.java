@@ -36,7 +36,7 @@ public final class Listing {
         var found = new ArrayList<Inode>();
         var cursor = items.scan(Keys.orphan(0), Keys.orphan(-1));
         for (int seen = 0; seen < most && cursor.next(); seen++) {
-            inode(items, cursor.key().first()).filter(inode -> inode.nlink == 0 && inode.onlineBlocks > 0).ifPresent(found::add);
+            inode(items, cursor.key().first()).filter(inode -> inode.nlink == 0 && inode.allocatedBytes() > 0).ifPresent(found::add);
         }
         return found;
     }

@@ -26,7 +26,8 @@ public record Program(String name, int nice) {
         try {
             var stat = Files.readString(Path.of("/proc", Integer.toString(pid), "stat"), StandardCharsets.ISO_8859_1);
             int end = stat.lastIndexOf(')');
-            return new Program(stat.substring(stat.indexOf('(') + 1, end), Integer.parseInt(stat.substring(end + 2).split(" ")[NICE_FIELD]));
+            return new Program(ProcFiles.program(Path.of("/proc", Integer.toString(pid))),
+                    Integer.parseInt(stat.substring(end + 2).split(" ")[NICE_FIELD]));
         } catch (IOException | RuntimeException e) {
             return UNKNOWN;
         }

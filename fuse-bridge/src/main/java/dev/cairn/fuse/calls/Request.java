@@ -85,6 +85,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
     private Errno error;
     /// -1: the reply has a body instead.
     private long payloadBytes;
+    private long writtenBytes;
     private Growth.Notice growth;
     private CompletableFuture<Errno> awaited;
     /// Of a request whose arguments reach into the payload, which its call may overwrite.
@@ -121,6 +122,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
         lossCheck.begin();
         privilegesTaken = false;
         payloadBytes = -1;
+        writtenBytes = 0;
         endedMounts = 0;
         error = whole ? null : malformed(Errno.EIO);
         try {
@@ -232,6 +234,9 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
 
     private void send() {
         boolean payload = error == null && payloadBytes >= 0;
+        // Before the reply, after which the caller may be gone. No program waits for a release, and the kernel makes it as root.
+        if (calls.activity.counter.isOn() && buffer.opcode() != FuseProtocol.RELEASE && buffer.opcode() != FuseProtocol.RELEASEDIR)
+            calls.activity.counter.count(isWriteBack() ? 0 : buffer.pid(), buffer.uid(), payload ? payloadBytes : 0, writtenBytes);
         if (payload) buffer.finishPayload(payloadBytes);
         long result = payload ? line.sendPayload(buffer, payloadBytes) : line.send(buffer, buffer.finish(error));
         if (result >= 0) return;
@@ -446,6 +451,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
 
     void replyWritten(long bytes) {
         buffer.replyNumber(bytes);
+        writtenBytes = bytes;
         calls.metrics.written(bytes);
     }
 

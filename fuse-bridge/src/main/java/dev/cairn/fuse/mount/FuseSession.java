@@ -2,6 +2,7 @@ package dev.cairn.fuse.mount;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
+import dev.cairn.fuse.activity.KernelLocks;
 import dev.cairn.fuse.admin.AdminCall;
 import dev.cairn.fuse.admin.LongReplies;
 import dev.cairn.fuse.calls.Calls;
@@ -195,6 +196,10 @@ public final class FuseSession {
 
     public Losses losses() {
         return calls.losses;
+    }
+
+    public KernelLocks kernelLocks() {
+        return calls.activity.kernelLocks;
     }
 
     private CpuLatency.Asking asking(CpuLatency latency) {

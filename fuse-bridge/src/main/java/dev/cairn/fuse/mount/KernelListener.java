@@ -3,9 +3,13 @@ package dev.cairn.fuse.mount;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.fuse.cache.Coherence;
 import dev.cairn.fuse.calls.Calls;
+import dev.cairn.proto.AskActivity;
 import dev.cairn.proto.LendStandIn;
+import dev.cairn.proto.LockUse;
+import dev.cairn.proto.MountActivity;
 import dev.cairn.transaction.mount.Loss;
 import dev.cairn.transaction.mount.MountListener;
+import java.util.List;
 import java.util.function.Consumer;
 
 /// What a mount says of its locks and lease, passed on to the kernel that it serves. Made before both: as long as no session has
@@ -76,6 +80,12 @@ public abstract class KernelListener implements MountListener {
     public final void writeBackFiles(long[] inos, Consumer<long[]> then) {
         if (kernel == null) then.accept(NONE);
         else kernel.writeBackFiles(inos).thenAccept(then);
+    }
+
+    @Override
+    public final void describeActivity(AskActivity ask, List<LockUse> locks, Consumer<MountActivity> then) {
+        if (calls == null) then.accept(MountActivity.newBuilder().setSurvey(ask.getSurvey()).build());
+        else calls.activity.answer(ask, locks, then);
     }
 
     @Override

@@ -11,6 +11,8 @@ import dev.cairn.node.status.NodeStatus;
 import dev.cairn.node.volume.LocalMount;
 import dev.cairn.proto.ChangeSecret;
 import dev.cairn.proto.ClusterCopies;
+import dev.cairn.proto.FilesInUse;
+import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.proto.RestartReply;
 import dev.cairn.quorum.QuorumException;
@@ -46,7 +48,7 @@ import org.slf4j.LoggerFactory;
 ///
 ///     GET  /          a page that draws the last hour, for people
 ///     GET  /metrics   Prometheus' text format
-///     GET  /status    [?events=true] everything that the node knows about itself, as JSON (`NodeReport` in admin.proto)
+///     GET  /status    [?events=true][&files_in_use=true] everything that the node knows about itself, as JSON (`NodeReport` in admin.proto)
 ///     GET  /health    the same; 503 instead of 200 while something critical is wrong
 ///     GET  /ready     the same; 503 instead of 200 until every configured mount serves and the server answers
 ///     GET  /history   [?since=MILLIS] the samples that the page draws, as JSON
@@ -58,7 +60,7 @@ import org.slf4j.LoggerFactory;
 ///     /copies?do=cancel&device=NR,..., /copies?do=try-set&..., /copies?do=try-replace&device=NR,...&node=NODE&bytes=BYTES[&force=true],
 ///     /copies?do=try-size[&node=NODE&bytes=BYTES,...][&cancel=NR,...],
 ///     /copies?do=try-add&path=PATH, /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE], /clear-smart, /notify-test,
-///     /try-resize?..., /acknowledge, /clients?do=list, /clients?do=add|revoke&name=NAME
+///     /try-resize?..., /acknowledge, /clients?do=list, /clients?do=add|revoke&name=NAME, /top?interval=MILLIS
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
 ///
@@ -80,6 +82,7 @@ public final class AdminHttp implements AutoCloseable {
     private final HttpServer listener;
     private final ManagedNode node;
     private final HttpGuard guard;
+    private final ActivityCollector activity;
     /// A node can end faster than it answers the order that has ended it.
     private final Set<CompletableFuture<Void>> lastAnswers = ConcurrentHashMap.newKeySet();
 
@@ -87,6 +90,7 @@ public final class AdminHttp implements AutoCloseable {
         this.listener = listener;
         this.node = node;
         this.guard = guard;
+        activity = new ActivityCollector(node::volume);
     }
 
     public static AdminHttp start(NodeConfig.Http config, StateDirectory state, ManagedNode node) throws IOException {
@@ -171,8 +175,7 @@ public final class AdminHttp implements AutoCloseable {
         return switch (exchange.getRequestMethod()) {
             case "GET", "HEAD" -> switch (path) {
                 case "/metrics" -> new Answer(200, TEXT, node.meters().scrape());
-                case "/status" -> report(exchange, 200,
-                        node.report().toBuilder().addAllEvents(flag(query(exchange), "events") ? node.events() : List.of()).build());
+                case "/status" -> report(exchange, 200, fullStatus(query(exchange)));
                 case "/health" -> status(exchange, NodeStatus::healthy);
                 case "/ready" -> {
                     node.awaitStart(Duration.ofMillis(Math.min(millis(query(exchange), "within"), HttpGuard.WAIT_MAX.toMillis())));
@@ -186,6 +189,13 @@ public final class AdminHttp implements AutoCloseable {
                     : authorized(exchange) ? run(path, order, query(exchange)) : refusal(403, "this request needs the token from the state directory");
             default -> refusal(405, "want GET, HEAD or POST");
         };
+    }
+
+    private NodeReport fullStatus(Map<String, String> query) {
+        var held = flag(query, "files_in_use") ? activity.filesInUse() : CompletableFuture.completedFuture(Optional.<FilesInUse>empty());
+        var report = node.report().toBuilder().addAllEvents(flag(query, "events") ? node.events() : List.of());
+        if (report.hasCluster()) held.join().ifPresent(report.getClusterBuilder()::setFilesInUse);
+        return report.build();
     }
 
     /// An order waits for the next server, as a program's call does.
@@ -253,6 +263,7 @@ public final class AdminHttp implements AutoCloseable {
                 node.sendTestNotification();
                 return done(Optional.empty());
             };
+            case "/top" -> query -> activity.top(Duration.ofMillis(Math.clamp(millis(query, "interval"), 0, HttpGuard.WAIT_MAX.toMillis())));
             case "/copies" -> this::copies;
             case "/clients" -> query -> switch (query.getOrDefault("do", "")) {
                 case "list" -> new ClientOrders(node.volume()).list();

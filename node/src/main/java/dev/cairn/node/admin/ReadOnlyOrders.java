@@ -27,7 +27,7 @@ public final class ReadOnlyOrders {
             case "/mount", "/unmount", "/stop", "/restart", "/sync", "/scrub", "/notify-test", "/clear-smart", "/acknowledge" -> true;
             // The cluster may need these to go on, and they change neither files nor their protection.
             case "/fence", "/slots", "/secret", "/invite", "/clients" -> true;
-            case "/try-resize" -> true;
+            case "/try-resize", "/top" -> true;
             case "/check" -> !Boolean.parseBoolean(query.get("recount"));
             case "/disks" -> !query.containsKey("add");
             case "/copies" -> switch (query.getOrDefault("do", "")) {

@@ -260,7 +260,11 @@ public final class Cairn implements Callable<Integer> {
 
         /// Explains a table to a person. A script that reads the table's lines does not get this one.
         public void legend(String text) {
-            if (environment().out() instanceof Terminal) print("%s", text);
+            if (printsToTerminal()) print("%s", text);
+        }
+
+        public boolean printsToTerminal() {
+            return environment().out() instanceof Terminal;
         }
 
         /// The first column is text, the others are numbers.

@@ -17,6 +17,7 @@ final class CommandIndex {
                             "--join TOKEN --listen b --device /dev/sdb --at-boot /archive"),
                     entry("down", "Unmounts, commits and stops the node", "", "/archive", "--state /srv/second-volume"),
                     entry("status", "Shows the cluster, what is wrong, and what to do", "", "/archive", "--json"),
+                    entry("top", "Shows who uses the cluster, holds locks, or keeps deleted files", "/archive", "--json"),
                     entry("df", "Shows the space of data and of metadata", "-h /archive"),
                     entry("usage", "Shows what a tree, user, group or project uses, without a scan", "-h /archive/projects"),
                     entry("snapshot", "Creates, compares, restores and schedules snapshots", "create monday /archive", "list -h /archive",

@@ -89,6 +89,7 @@ public final class ClusterWatch implements AutoCloseable {
     private final Worker heartbeat = new Worker("heartbeat", INTERVAL, this::beatUnlessResting);
     private final Worker refresher = new Worker("status", REFRESH_INTERVAL, () -> {
         forgetGoneDisks();
+        noteLockWaits();
         var _ = refresh();
     });
     /// A disk that hangs must not stop the summaries that say so.
@@ -202,6 +203,11 @@ public final class ClusterWatch implements AutoCloseable {
         var asked = CompletableFuture.allOf(askCopies(), askMounts());
         return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, tiers.refresh())
                 : CompletableFuture.allOf(asked, tiers.refresh(), send(true));
+    }
+
+    /// A wait for a lock that the kernel keeps has no age unless somebody has seen it before.
+    private void noteLockWaits() {
+        volume.mounted().ifPresent(mount -> mount.session.kernelLocks().read(System.nanoTime()));
     }
 
     private void forgetGoneDisks() {

@@ -2,6 +2,7 @@ package dev.cairn.quorum.access;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.proto.ActivitySurvey;
 import dev.cairn.proto.ClientKeys;
 import dev.cairn.proto.ClientsReport;
 import dev.cairn.proto.CopiesReport;
@@ -10,6 +11,7 @@ import dev.cairn.proto.FenceMount;
 import dev.cairn.proto.FindMount;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.GatesWanted;
+import dev.cairn.proto.GetActivity;
 import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.GiveUpNodes;
@@ -122,6 +124,14 @@ public final class ServerQuestion {
     /// Returns when a server answers, or the time is over. A listing proves nothing: a dead server stays listed for some seconds.
     public void awaitServer(Duration within) {
         new Poll(within, PROBE_AGAIN).until(() -> mounts(PROBE_WITHIN).handle((_, failure) -> failure == null).toCompletableFuture().join());
+    }
+
+    /// What the mounts have answered to a survey so far.
+    public ActivitySurvey activity(GetActivity question, Duration within) {
+        var reply = reply(ServerRequest.newBuilder().setGetActivity(question), within);
+        if (reply.getRefused().getKind() == Refused.Kind.UNKNOWN_MOUNT) throw new QuorumException(
+                "the volume's server runs a Cairn before 0.9, which cannot ask the mounts; upgrade the machines that have a slot");
+        return unlessRefused(reply).getActivitySurvey();
     }
 
     /// As [#mounts], but it waits.

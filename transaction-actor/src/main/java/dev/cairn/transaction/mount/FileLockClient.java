@@ -5,6 +5,7 @@ import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.LockCheck;
 import dev.cairn.proto.LockDelegation;
 import dev.cairn.proto.LockFile;
+import dev.cairn.proto.LockUse;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.StopWaiting;
@@ -23,6 +24,7 @@ import java.util.TreeMap;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.stream.LongStream;
+import java.util.stream.Stream;
 
 /// The fcntl(2) and flock(2) locks of a mount's programs. The server decides, unless it has delegated the file to this mount. Then a
 /// request without a conflict needs no message. Every other one goes to the server, which first recalls the delegation.
@@ -174,6 +176,14 @@ final class FileLockClient {
         var asked = session.unanswered(request -> request.hasLockFile() && request.getLockFile().getKind() != LockFile.Kind.WAIT);
         return asked.stream().findFirst().map(oldest -> new MountStatus.Wait("a file lock",
                 "the server, or the mount that has locked the file last", asked.size(), Duration.ofNanos(nowNanos - oldest.atNanos)));
+    }
+
+    /// The locks that programs wait for, and those that they hold.
+    List<LockUse> uses() {
+        var waits = session.unanswered(request -> request.getLockFile().getKind() == LockFile.Kind.WAIT).stream()
+                .map(asked -> FileLocks.use(asked.request.getLockFile().getLock())
+                        .setWaitedMillis(Duration.ofNanos(effects.nowNanos - asked.atNanos).toMillis()));
+        return Stream.concat(waits, locks.all().stream().map(FileLocks::use)).map(LockUse.Builder::build).toList();
     }
 
     /// The new server hears of all locks with the registration.

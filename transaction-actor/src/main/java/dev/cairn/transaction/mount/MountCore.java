@@ -230,6 +230,8 @@ public final class MountCore {
             case ASK_IN_USE -> openFiles.answer(message.getAskInUse());
             case RECALL_DELEGATION -> programLocks.giveBack(message.getRecallDelegation().getIno(), message.getRecallDelegation().getRequestNr());
             case CHECK_LOCKS -> programLocks.check(message.getCheckLocks(), settings.listener()::awaitReleases);
+            case ASK_ACTIVITY -> settings.listener().describeActivity(message.getAskActivity(), programLocks.uses(),
+                    answer -> effects.later(() -> session.tell(ServerRequest.newBuilder().setMountActivity(answer))));
             case REAP_ORPHANS -> settings.listener().reapOrphans();
             case LEND_STAND_IN -> {
                 if (active()) settings.listener().lendStandIn(message.getLendStandIn());
@@ -300,7 +302,7 @@ public final class MountCore {
             case CONTENTS_CAME -> openFiles.contentsCameTaken();
             // These only end the repeating of their request.
             case LOCKS_RELEASED, IN_USE_TAKEN, FILE_LOCK -> {}
-            case FAREWELL_TAKEN, HORIZON, USERS_FOUND, RESIZED, MOUNT_FOUND, MOUNTS_SEEN, STATE_PART, MOUNT_FENCED, TOTALS_READ,
+            case ACTIVITY_SURVEY, FAREWELL_TAKEN, HORIZON, USERS_FOUND, RESIZED, MOUNT_FOUND, MOUNTS_SEEN, STATE_PART, MOUNT_FENCED, TOTALS_READ,
                  TOTALS_MENDED, LIMITS_SET, SNAPSHOTS, SNAPSHOTS_CHANGED, CONTENTS, WAITS_LISTED, WAITS_TAKEN, WAITS_FAILED, VOLUME_FULL,
                  FORMAT_RAISED, MAP_FOLLOWED, GATES_WANTED, COPIES_REPORT, CLIENTS_REPORT, PARKED, BODY_NOT_SET -> log.warn("the server answered {} with {}", asked.request.getBodyCase(), reply.getBodyCase());
             case null -> {}     // as above

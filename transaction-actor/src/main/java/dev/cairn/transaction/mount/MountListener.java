@@ -1,6 +1,10 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.proto.AskActivity;
 import dev.cairn.proto.LendStandIn;
+import dev.cairn.proto.LockUse;
+import dev.cairn.proto.MountActivity;
+import java.util.List;
 import java.util.function.Consumer;
 
 /// Told by a mount, on its thread: must not block.
@@ -57,6 +61,11 @@ public interface MountListener {
     default void writeBackFiles(long[] inos, Consumer<long[]> then) {
         then.accept(new long[0]);
     }
+
+    /// An operator wants to know who uses this mount.
+    ///
+    /// @param then gets the answer, on any thread. It need not be called
+    default void describeActivity(AskActivity ask, List<LockUse> locks, Consumer<MountActivity> then) {}
 
     /// A reader needs a file that it cannot make itself. Without an answer the server asks another mount.
     default void lendStandIn(LendStandIn order) {}

@@ -63,6 +63,11 @@ final class ServerSession {
         return lastNumber;
     }
 
+    /// Sends once, and ignores any answer. So the refusal of an older server, which has taken over meanwhile, does no harm.
+    void tell(ServerRequest.Builder body) {
+        transmit(body.setProtocol(PROTOCOL).setFsid(fsid).setRid(rid).build());
+    }
+
     /// Before the registration the server would refuse anything else, and the mount would take that for having been given up.
     private void transmit(ServerRequest request) {
         if (registered || request.hasRegisterMount()) effects.add(new MountEffect.Send(request));

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.archive;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.ListWaits;
+import dev.cairn.text.Printable;
 import java.util.ArrayList;
 import java.util.Comparator;
 import picocli.CommandLine.Command;
@@ -46,6 +47,6 @@ final class DataWaitingCommand extends VolumeCommand.AtDir {
         if (json) jsonLine(wait);
         else print("ino %d iblock %d ops %s blocks %d version %d seconds %d nice %d pid %d program %s node %s", range.getIno(), range.getFirst(),
                 wait.getWrite() ? "write" : "read", range.getCount(), wait.getDataVersion(), wait.getWaitedMillis() / 1000, wait.getNice(),
-                wait.getPid(), wait.getProgram(), wait.getNode());
+                wait.getPid(), Printable.of(wait.getProgram()), wait.getNode());
     }
 }

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.files;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.NameService;
 import dev.cairn.node.cli.Size;
 import dev.cairn.node.config.Advice;
 import dev.cairn.proto.AdminReply;
@@ -201,8 +202,8 @@ final class QuotaCommand extends TotalsCommand {
     private static String name(TotalCounts total) {
         var id = Long.toUnsignedString(total.getId());
         return switch (total.getKind()) {
-            case USER -> "user " + Owners.names("passwd", List.of(total.getId())).getOrDefault(total.getId(), id);
-            case GROUP -> "group " + Owners.names("group", List.of(total.getId())).getOrDefault(total.getId(), id);
+            case USER -> "user " + NameService.names("passwd", List.of(total.getId())).getOrDefault(total.getId(), id);
+            case GROUP -> "group " + NameService.names("group", List.of(total.getId())).getOrDefault(total.getId(), id);
             case XATTR -> Total.of(total).text();
             default -> "project " + id;
         };

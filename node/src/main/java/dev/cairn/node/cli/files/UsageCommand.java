@@ -1,6 +1,7 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.linux.FileNames;
+import dev.cairn.node.cli.NameService;
 import dev.cairn.proto.SumTree;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;
@@ -67,7 +68,7 @@ final class UsageCommand extends TotalsCommand {
         if (one != null) first = last = database == null ? Owners.project(this, one) : Owners.id(database, one);
         var found = totals(mount(dirs.isEmpty() ? null : dirs.getFirst()), kind, first, last, false);
         if (one != null && found.isEmpty()) found.add(TotalCounts.newBuilder().setId(first).addAllCounts(List.of(0L, 0L, 0L, 0L)).build());
-        var names = database == null ? java.util.Map.<Long, String>of() : Owners.names(database, found.stream().map(TotalCounts::getId).toList());
+        var names = database == null ? java.util.Map.<Long, String>of() : NameService.names(database, found.stream().map(TotalCounts::getId).toList());
         return found.stream().map(total -> UsageReport.Usage.newBuilder().setId(total.getId()).setName(names.getOrDefault(total.getId(), ""))
                 .setFiles(total.getCounts(Total.FILES)).setBytes(total.getCounts(Total.BYTES)).setOnlineBytes(total.getCounts(Total.ONLINE) * BLOCK)
                 .setOfflineBytes(total.getCounts(Total.OFFLINE) * BLOCK).build()).toList();

@@ -160,7 +160,7 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
 
     /// A node of Cairn 0.7 or earlier has none.
     NodeStatus statusWithEvents() throws IOException {
-        return status("/status?events=true");
+        return status("/status?events=true&files_in_use=true");
     }
 
     private NodeStatus status(String path) throws IOException {

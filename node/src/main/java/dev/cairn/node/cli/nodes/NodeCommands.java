@@ -7,7 +7,7 @@ import java.util.List;
 public final class NodeCommands {
     public static final List<Class<? extends Cairn.Subcommand>> ALL = List.of(
             UpCommand.class, InviteCommand.class, DownCommand.class, StatusCommand.class, MkfsCommand.class, NodeCommand.class,
-                    MountCommand.class, RestartCommand.class,
+                    MountCommand.class, RestartCommand.class, TopCommand.class,
             UmountCommand.class, CheckCommand.class, ScrubCommand.class, RecountCommand.class, ResizeCommand.class, FenceCommand.class,
             RetireCommand.class, NotifyCommand.class, AcknowledgeCommand.class, ClientCommand.class,
             DeviceCommand.class, CopiesCommand.class, QuorumCommand.class, UpgradeCommand.class, RecoverCommand.class, SecretCommand.class);

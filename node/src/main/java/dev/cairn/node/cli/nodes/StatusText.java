@@ -31,6 +31,7 @@ import java.util.stream.Collectors;
 final class StatusText {
     /// A slot that works is often a few entries behind.
     private static final long BEHIND_SHOWN_MIN = 100;
+    private static final int NAMES_MAX = 4;
 
     private final NodeReport status;
     private final ClusterReport cluster;
@@ -55,6 +56,7 @@ final class StatusText {
         text.addMounts();
         text.cluster.getClientsList().forEach(client -> text.add("client", ClientCommand.line(client)));
         text.addSpace();
+        text.addFilesInUse();
         if (status.hasCluster()) {
             text.addSnapshots();
             text.addScrubs();
@@ -178,6 +180,25 @@ final class StatusText {
             add("archive", "%s wait%s for contents, the first for %d s: see 'cairn data-waiting DIR'"
                     .formatted(count(waits, "call"), waits == 1 ? "s" : "", longest / 1000));
         }
+    }
+
+    private void addFilesInUse() {
+        var deleted = cluster.getFilesInUse().getDeletedList();
+        if (!deleted.isEmpty()) {
+            add("deleted", "files that are still open keep " + few(deleted.stream().map(held -> Bytes.human(held.getBytes())
+                    + (held.getUnconfirmed() ? " perhaps on " : " on ") + held.getNode()).toList()) + ": see 'cairn top DIR'");
+        }
+        for (var wait : cluster.getFilesInUse().getLockWaitsList()) {
+            add("file lock", "programs on %s have waited up to %s for inode %s%s: see 'cairn top DIR'".formatted(
+                    few(wait.getWaitingNodesList()), Ages.text(Duration.ofMillis(wait.getWaitedMillis())),
+                    Long.toUnsignedString(wait.getIno()),
+                    wait.getHoldingNodesCount() == 0 ? "" : ", which is locked on " + few(wait.getHoldingNodesList())));
+        }
+    }
+
+    private static String few(List<String> names) {
+        return names.size() <= NAMES_MAX + 1 ? String.join(", ", names)
+                : "%s and %d more".formatted(String.join(", ", names.subList(0, NAMES_MAX)), names.size() - NAMES_MAX);
     }
 
     private static String space(Space space) {

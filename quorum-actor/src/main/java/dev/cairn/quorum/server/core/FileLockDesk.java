@@ -49,6 +49,11 @@ final class FileLockDesk {
         this.reserved = reserved;
     }
 
+    /// Without the locks on delegated files.
+    List<FileLock> granted() {
+        return held.all();
+    }
+
     void heard(long rid) {
         contested.remove(rid);
     }

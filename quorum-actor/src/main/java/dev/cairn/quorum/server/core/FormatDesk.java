@@ -62,6 +62,11 @@ public final class FormatDesk {
         return programs.containsKey(rid) && programs.get(rid).takesPartInCuts;
     }
 
+    /// Only the version tells: the filter of an older slot would refuse a read-only client that registered with a new field.
+    boolean predatesSurveys(long rid) {
+        return programs.containsKey(rid) && programs.get(rid).version.matches("0\\.[0-8](\\D.*)?");
+    }
+
     void describe(MountsSeen.Mount.Builder mount) {
         var program = programs.get(mount.getRid());
         if (program != null) {

@@ -66,6 +66,7 @@ public final class ServerCore {
     private final CutDesk cuts;
     private final ReaderDesk readers;
     private final ClientKeyDesk clientKeys;
+    private final ActivitySurveys surveys;
     private final HandoverDesk handovers = new HandoverDesk();
     /// A program has asked for a file lock before all mounts had said what they hold.
     private boolean fileLockAsked;
@@ -114,6 +115,7 @@ public final class ServerCore {
         commits = new CommitDesk(state, validator, manifest, locks, horizon, freeing, merges, snapshots, timeOfDay);
         mounts = new MountDesk(state, settings, clock, formats, leases, handovers, nodes, manifest, locks, horizon, fileLocks, openFiles,
                 archive, freeing, chunks);
+        surveys = new ActivitySurveys(state, leases, formats, fileLocks);
         confirmations = new ConfirmationDesk(state, leases, handovers, nodes, mounts);
         readers = new ReaderDesk(state, leases, locks, fileLocks, openFiles, chunks.maps, manifest, formats,
                 new ReaderQuotas(state, settings, lockTable, fileLocks, archive, horizon));
@@ -231,6 +233,8 @@ public final class ServerCore {
                     ServerReply.newBuilder().setMountsSeen(mounts.seen(nowNanos).toBuilder().addAllClients(clientKeys.rows(nowNanos))
                             .setWhyNoMount(request.getOfReader() ? readers.whyNoMount(rid, nowNanos) : "")));
             case MANAGE_CLIENTS -> clientKeys.manage(draft, request, clock.now(nowNanos).getUnixSeconds(), nowNanos);
+            case GET_ACTIVITY -> surveys.get(draft, request, nowNanos);
+            case MOUNT_ACTIVITY -> surveys.answered(rid, request.getMountActivity());
             case FIND_MOUNT -> draft.reply(request, ServerReply.newBuilder().setMountFound(mounts.find(draft, request.getFindMount(), nowNanos)));
             case READ_STATE -> reading.read(draft, request, request.getReadState());
             case RESIZE -> size.resize(draft, request, request.getResize());
@@ -330,6 +334,7 @@ public final class ServerCore {
             locks.carryOut(draft, lockTable.unanswered());
             readers.tick(draft);
             clientKeys.tick(nowNanos);
+            surveys.tick(nowNanos);
             horizon.push(draft);
             cuts.push(draft);
             openFiles.skipSilent(draft, rid -> leases.isSilent(rid, nowNanos));
