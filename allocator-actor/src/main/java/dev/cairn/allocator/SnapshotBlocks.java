@@ -101,6 +101,30 @@ public final class SnapshotBlocks {
         return snapshot == 0 ? period.died.blocks() : Math.max(period.formerUniqueBlocks, period.uniqueBlocks);
     }
 
+    /// @param nextBlock where the count goes on, or 0 at its end
+    public record FreedPage(long blocks, long nextBlock) {}
+
+    /// Counts the blocks that `snapshot` is the last to have, and that no snapshot before `oldest` has. The sum over consecutive
+    /// snapshots from `oldest` on is what deleting all of them frees.
+    public FreedPage countFreed(int oldest, int snapshot, long firstBlock, int lookupsMax) {
+        // No period has seen the oldest blocks born. So there the count leaves out only what awaits `reclaim` anyway.
+        var births = oldest == 0 ? parts(snapshot, snapshot + 1) : parts(oldest - 1, snapshot);
+        int extentsMax = Math.max(1, lookupsMax / births.size());
+        var deaths = periods.get(snapshot).parts().map(part -> part.died.within(firstBlock, Long.MAX_VALUE, extentsMax)).toList();
+        long end = deaths.stream().filter(died -> died.size() == extentsMax).mapToLong(died -> died.getLast().end()).min()
+                .orElse(Long.MAX_VALUE);
+        long blocks = 0;
+        for (var died : deaths.stream().flatMap(List::stream).filter(extent -> extent.start() < end).toList()) {
+            long born = births.stream().mapToLong(part -> part.born.blocksWithin(died.start(), died.end())).sum();
+            blocks += oldest == 0 ? died.count() - born : born;
+        }
+        return new FreedPage(blocks, end == Long.MAX_VALUE ? 0 : end);
+    }
+
+    private List<Period> parts(int firstPeriod, int endPeriod) {
+        return periods.subList(firstPeriod, endPeriod).stream().flatMap(Period::parts).toList();
+    }
+
     long extents() {
         long extents = kept.extents();
         for (int snapshot = 0; snapshot <= count(); snapshot++) {

@@ -75,9 +75,26 @@ class SnapshotBlocksTest {
             long unique = usedWithout(-1) - usedWithout(index);
             assertThat(replayed.dataSnapshots().uniqueBlocks(index)).isEqualTo(unique);
             assertThat(sliced.dataSnapshots().uniqueBlocks(index)).isBetween(finished ? unique : 0, unique);
+            compareFreedTogether(index);
             if (finished) {
                 assertThat(sliced.dataSnapshots().store(index)).isEqualTo(replayed.dataSnapshots().store(index));
             }
+        }
+    }
+
+    private void compareFreedTogether(int oldest) {
+        long counted = 0;
+        for (int newest = oldest; newest < snapshots.size(); newest++) {
+            long next = 0;
+            do {
+                var page = sliced.dataSnapshots().countFreed(oldest, newest, next, 50);
+                counted += page.blocks();
+                next = page.nextBlock();
+            } while (next != 0);
+            var used = (BitSet) live.clone();
+            snapshots.subList(0, oldest).forEach(used::or);
+            snapshots.subList(newest + 1, snapshots.size()).forEach(used::or);
+            assertThat(counted).isEqualTo(usedWithout(-1) - used.cardinality());
         }
     }
 }

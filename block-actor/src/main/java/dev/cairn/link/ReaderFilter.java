@@ -80,7 +80,7 @@ public final class ReaderFilter {
             fields(FollowMap.getDescriptor(), """
                     slow_devices damaged ended claims_job in_use verifies verified salvage compacts finished_round verifying"""),
             fields(TotalCounts.getDescriptor(), "counts limits"),
-            fields(GetSnapshots.getDescriptor(), "wanted_name"),
+            fields(GetSnapshots.getDescriptor(), "wanted_name count_freed"),
             fields(ManageCopies.getDescriptor(), """
                     add remove force policy dry_run wants_map without_data_chunks replaced scrubbed sync_journal cancel"""),
             fields(ExchangeSummaries.getDescriptor(), "own"),

@@ -124,7 +124,7 @@ public enum SnapshotKind {
     public static boolean mustGo(SnapshotInfo snapshot, Supplier<SpaceReport> space, long nowSeconds) {
         var kind = of(snapshot);
         boolean isOld = nowSeconds >= snapshot.getCreatedSeconds() + AGE_MAX.toSeconds();
-        return (kind == EXPIRING_UNDO && isOld) || (kind == RESTORE_POINT && (isOld || isFull(space.get())));
+        return !snapshot.getHeld() && ((kind == EXPIRING_UNDO && isOld) || (kind == RESTORE_POINT && (isOld || isFull(space.get()))));
     }
 
     private static boolean isFull(SpaceReport space) {
@@ -137,6 +137,9 @@ public enum SnapshotKind {
     ///
     /// @param all the volume's snapshots and its schedule
     public static OptionalLong goneBySeconds(SnapshotInfo snapshot, SnapshotList all, long nowSeconds) {
+        if (snapshot.getHeld()) {
+            return OptionalLong.empty();
+        }
         long turnEndSeconds = snapshot.getCreatedSeconds() + TURN_MAX.toSeconds();
         var withinTurn = Math.max(nowSeconds, snapshot.getRetainedUntil()) <= turnEndSeconds ? OptionalLong.of(turnEndSeconds)
                 : OptionalLong.empty();

@@ -41,10 +41,10 @@ public enum SnapshotPeriod {
         };
     }
 
-    /// The snapshots of this kind beyond the schedule's count. Both lists begin with the oldest.
+    /// The snapshots of this kind beyond the schedule's count, unless they are held. Both lists begin with the oldest.
     public List<SnapshotInfo> expired(List<SnapshotInfo> snapshots, SnapshotSchedule schedule) {
         var made = snapshots.stream().filter(info -> of(info).orElse(null) == this).toList();
-        return made.subList(0, Math.max(0, made.size() - kept(schedule)));
+        return made.subList(0, Math.max(0, made.size() - kept(schedule))).stream().filter(info -> !info.getHeld()).toList();
     }
 
     /// When so many newer snapshots of this period will exist that the schedule deletes this one.

@@ -1,6 +1,8 @@
 package dev.cairn.quorum.state;
 
 import dev.cairn.allocator.SpacePools;
+import dev.cairn.proto.CountFreed;
+import dev.cairn.proto.FreedCounted;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.RunRef;
 import dev.cairn.proto.SnapshotInfo;
@@ -20,6 +22,8 @@ import java.util.stream.Stream;
 /// The volume's snapshots and their schedule: a part of [ServerState], changed only by its events.
 public final class SnapshotTable {
     private static final int SCHEDULED_MAX = 200;
+    /// They take the server some milliseconds.
+    private static final int COUNT_LOOKUPS_MAX = 1 << 15;
 
     private record Row(SnapshotInfo info, Manifest manifest) {}
 
@@ -65,10 +69,16 @@ public final class SnapshotTable {
     /// Why an operator cannot delete the snapshot.
     public static Optional<String> againstDeleting(String name, Optional<SnapshotInfo> found, boolean force, boolean compliance,
             long nowSeconds) {
-        if (found.isEmpty()) return Optional.of("there is no snapshot " + name + ": 'cairn snapshot list DIR' shows them");
+        if (found.isEmpty()) return Optional.of(noSuch(name));
+        if (found.get().getHeld())
+            return Optional.of("snapshot %s is held: 'cairn snapshot release %s DIR' ends the hold".formatted(name, name));
         if (found.get().getRetainedUntil() <= nowSeconds || (force && !compliance)) return Optional.empty();
         return Optional.of("snapshot " + name + " is retained: "
                 + (compliance ? "wait for the date that 'cairn snapshot list DIR' shows" : "--force deletes it anyway"));
+    }
+
+    public static String noSuch(String name) {
+        return "there is no snapshot " + name + ": 'cairn snapshot list DIR' shows them";
     }
 
     public static Optional<String> againstSchedule(SnapshotSchedule wanted) {
@@ -88,6 +98,11 @@ public final class SnapshotTable {
 
     void endMirror(int nr) {
         rows.computeIfPresent(nr, (_, row) -> new Row(row.info.toBuilder().setMirrorEnded(true).build(), row.manifest));
+    }
+
+    void setHeld(String name, boolean held) {
+        var info = named(name).orElseThrow(() -> new IllegalStateException("snapshot " + name + " is held or released but does not exist"));
+        rows.put(info.getNr(), new Row(info.toBuilder().setHeld(held).build(), manifest(info.getNr())));
     }
 
     private int index(int nr) {
@@ -154,5 +169,14 @@ public final class SnapshotTable {
         int index = index(info.getNr());
         return info.toBuilder().setUniqueDataBlocks(pools.dataSnapshots().uniqueBlocks(index))
                 .setUniqueMetadataBlocks(pools.metadataSnapshots().uniqueBlocks(index)).build();
+    }
+
+    /// One page of the count. Runs have few extents, so the first page has all the metadata.
+    public FreedCounted countFreed(int nr, CountFreed asked) {
+        int index = index(nr);
+        int oldest = Math.min(index, index(asked.getOldestNr()));
+        var data = pools.dataSnapshots().countFreed(oldest, index, Math.max(0, asked.getFirstBlock()), COUNT_LOOKUPS_MAX);
+        long metadata = asked.getFirstBlock() == 0 ? pools.metadataSnapshots().countFreed(oldest, index, 0, Integer.MAX_VALUE).blocks() : 0;
+        return FreedCounted.newBuilder().setDataBlocks(data.blocks()).setMetadataBlocks(metadata).setNextBlock(data.nextBlock()).build();
     }
 }

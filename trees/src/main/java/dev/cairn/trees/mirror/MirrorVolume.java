@@ -90,8 +90,12 @@ public final class MirrorVolume implements AutoCloseable {
         return live.changeSnapshots(ChangeSnapshots.newBuilder().setCreate(create)).getSnapshot();
     }
 
+    /// A snapshot that an operator holds stays, and does not stop the mirror.
     void deleteSnapshot(String name) throws IOException {
-        live.changeSnapshots(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name)));
+        var found = snapshot(name);
+        if (found == null || !found.getHeld()) {
+            live.changeSnapshots(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name)));
+        }
     }
 
     /// Tells compaction and tiers that a target's snapshots stay. A server before version 0.8 refuses, which only leaves them waiting.

@@ -7,11 +7,14 @@ import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.SnapshotHoldChange;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
+import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.state.SnapshotTable;
 import dev.cairn.text.Bytes;
+import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotPeriod;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -21,15 +24,16 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-@Command(name = "snapshot", subcommands = {SnapshotCommand.Create.class, SnapshotCommand.Listing.class, SnapshotCommand.Delete.class,
-        SnapshotCommand.Schedule.class, SnapshotDiffCommand.class, SnapshotRestoreCommand.class},
+@Command(name = "snapshot", subcommands = {SnapshotCommand.Create.class, SnapshotCommand.Listing.class, SnapshotDeleteCommand.class,
+        SnapshotCommand.Schedule.class, SnapshotDiffCommand.class, SnapshotRestoreCommand.class, SnapshotCommand.Hold.class,
+        SnapshotCommand.Release.class},
         description = {"Makes, lists, compares, restores and deletes read-only snapshots of a whole volume.", "",
             "A snapshot's files are below .snapshots/NAME in the volume's root. 'chmod 700 .snapshots' closes all snapshots to users.",
             "See docs/guides/snapshots.md."})
 final class SnapshotCommand extends Cairn.Subcommand {
     @Override
     public void run() {
-        throw usage("give a command: create, list, diff, restore, delete or schedule");
+        throw usage("give a command: create, list, diff, restore, hold, release, delete or schedule");
     }
 
     /// For `df` and `usage`.
@@ -43,14 +47,14 @@ final class SnapshotCommand extends Cairn.Subcommand {
     static SnapshotInfo named(VolumeCommand command, Path mount, String name) {
         var found = command.ask(mount, request -> request.setGetSnapshots(GetSnapshots.newBuilder().setName(name))).getSnapshots();
         return found.getSnapshotsList().stream().filter(one -> one.getName().equals(name)).findFirst()
-                .orElseThrow(() -> new CommandFailure("there is no snapshot " + name + ": 'cairn snapshot list DIR' shows them"));
+                .orElseThrow(() -> new CommandFailure(SnapshotTable.noSuch(name)));
     }
 
     private static void printCaveat(VolumeCommand command, SnapshotInfo info) {
         if (!info.getCaveat().isEmpty()) command.print("%s may not be exactly one moment: %s", info.getName(), info.getCaveat());
     }
 
-    private static void announceDeletion(VolumeCommand command, SnapshotInfo info) {
+    static void announceDeletion(VolumeCommand command, SnapshotInfo info) {
         command.print("deleting %s of %s, which alone has %s of data", info.getName(), RetainCommand.date(info.getCreatedSeconds()),
                 Bytes.human(info.getUniqueDataBlocks() * SpacePools.DATA_BLOCK_BYTES));
     }
@@ -63,6 +67,11 @@ final class SnapshotCommand extends Cairn.Subcommand {
     abstract static class Named extends VolumeCommand.AtDir {
         @Parameters(index = "0", paramLabel = "NAME", description = "The snapshot's name.")
         String name;
+
+        SnapshotsChanged setHeld(boolean held) {
+            var hold = SnapshotHoldChange.newBuilder().setName(name).setHeld(held);
+            return changeSnapshots(mount(), ChangeSnapshots.newBuilder().setHold(hold));
+        }
     }
 
     @Command(name = "create", description = "Makes a snapshot of the volume at one moment, the same on all machines.")
@@ -85,33 +94,38 @@ final class SnapshotCommand extends Cairn.Subcommand {
         }
     }
 
-    @Command(name = "delete", description = "Deletes a snapshot and frees the blocks that only it has.")
-    static final class Delete extends Named {
-        @Option(names = "--force", description = "Delete it although it is retained. A volume made with --compliance refuses.")
-        boolean force;
+    @Command(name = "hold", description = {"Keeps a snapshot until 'cairn snapshot release' ends the hold.", "",
+        "Neither the schedule, nor a mirror, nor 'cairn snapshot delete' deletes it meanwhile."})
+    static final class Hold extends Named {
+        @Override
+        public void run() {
+            var changed = setHeld(true);
+            if (json) json(changed.getSnapshot());
+            else advise("snapshot %s is held until 'cairn snapshot release %s DIR'", name, name);
+            if (changed.getSlotIgnoresHolds()) {
+                progress().warn("a quorum slot runs a Cairn before 0.9, which forgets the hold if it becomes the server: upgrade that "
+                        + "node, and repeat this command");
+            }
+        }
+    }
 
+    @Command(name = "release", description = "Ends the hold on a snapshot. A snapshot that has expired meanwhile is deleted at once.")
+    static final class Release extends Named {
         @Mixin
         DryRun dryRun;
 
         @Override
         public void run() {
-            var named = snapshots(mount()).getSnapshotsList().stream().filter(one -> one.getName().equals(name)).findFirst();
-            var refusal = SnapshotTable.againstDeleting(name, named, force, statVolume(mount()).getCompliance(),
-                    Instant.now().getEpochSecond());
-            // In a real run the server refuses, by its own clock.
-            if (refusal.isPresent() && dryRun.wanted) throw new CommandFailure(refusal.get());
-            if (refusal.isEmpty() && !json) announceDeletion(this, named.orElseThrow());
-            if (dryRun.stops(this)) {
-                if (json) json(named.orElseThrow());
-                return;
+            var released = named(this, mount(), name).toBuilder().clearHeld().build();
+            long now = Instant.now().getEpochSecond();
+            boolean expired = SnapshotKind.goneBySeconds(released, snapshots(mount()), now).orElse(Long.MAX_VALUE) <= now;
+            if (!json) {
+                print("releasing snapshot %s%s", name, expired ? ", which has expired and will be deleted at once"
+                        : SnapshotKind.PULLED.includes(released) || SnapshotKind.MIRROR_BASE.includes(released)
+                                ? ", which the mirror's next pull may delete" : "");
             }
-            var deleted = changeSnapshots(mount(),
-                    ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name).setForce(force)))
-                    .getSnapshot();
-            if (json) json(deleted);
-            else print("deleted snapshot %s and freed %s of data and %s of metadata", name,
-                    Bytes.human(deleted.getUniqueDataBlocks() * SpacePools.DATA_BLOCK_BYTES),
-                    Bytes.human(deleted.getUniqueMetadataBlocks() * SpacePools.METADATA_BLOCK_BYTES));
+            if (!dryRun.stops(this)) setHeld(false);
+            if (json) json(released);
         }
     }
 
@@ -141,6 +155,8 @@ final class SnapshotCommand extends Cairn.Subcommand {
                 legend("Data and Metadata are what deleting the snapshot would free"
                         + (human ? "." : ", in blocks of 4K and of 64K; -h prints sizes."));
             }
+            all.getSnapshotsList().stream().filter(SnapshotInfo::getHeld)
+                    .forEach(one -> advise("snapshot %s is held until 'cairn snapshot release %s DIR'", one.getName(), one.getName()));
             all.getSnapshotsList().forEach(one -> printCaveat(this, one));
             if (!all.getSchedule().equals(SnapshotSchedule.getDefaultInstance())) print("%s", describe(all.getSchedule()));
         }

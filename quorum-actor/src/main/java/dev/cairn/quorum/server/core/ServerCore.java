@@ -416,7 +416,8 @@ public final class ServerCore {
         var change = request.getChangeSnapshots();
         if (!change.hasCreate() && !change.hasCut() && !change.hasDelete()) {
             once(request, nowNanos, () -> draft.keepAndReply(request,
-                    ServerReply.newBuilder().setSnapshotsChanged(snapshots.change(draft, change))));
+                    ServerReply.newBuilder().setSnapshotsChanged(snapshots.change(draft, change).toBuilder()
+                            .setSlotIgnoresHolds(change.hasHold() && nodes.anyIgnoresSnapshotHolds()))));
             return;
         }
         // Not `once`: the mount may make any number of commits while this request waits. The desks recognise a repeat.

@@ -8,6 +8,7 @@ import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SnapshotHoldChange;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotInfoOrBuilder;
 import dev.cairn.proto.SnapshotList;
@@ -73,6 +74,8 @@ final class SnapshotDesk {
         table.all().filter(info -> selects(asked, info)).limit(PAGE_ROWS)
                 .forEach(info -> list.addSnapshots(asked.getSizes() ? table.withSizes(info) : info));
         if (asked.getManifest() && list.getSnapshotsCount() > 0) list.setManifest(table.manifest(list.getSnapshots(0).getNr()));
+        if (asked.hasCountFreed() && list.getSnapshotsCount() > 0)
+            list.setFreed(table.countFreed(list.getSnapshots(0).getNr(), asked.getCountFreed()));
         if (!asked.getWantedName().isEmpty())
             obstacle(SnapshotInfo.newBuilder().setName(asked.getWantedName())).ifPresent(list::setObstacle);
         var reply = ServerReply.newBuilder().setSnapshots(list);
@@ -99,6 +102,7 @@ final class SnapshotDesk {
         return switch (change.getBodyCase()) {
             case SCHEDULE -> schedule(draft, change.getSchedule());
             case END_MIRROR -> endMirror(draft, change.getEndMirror());
+            case HOLD -> hold(draft, change.getHold());
             case CREATE, CUT, DELETE -> throw new IllegalArgumentException(change.getBodyCase() + " may have to wait");
             case BODY_NOT_SET -> refused("the server does not know this request: upgrade its node");
         };
@@ -109,6 +113,16 @@ final class SnapshotDesk {
         var pulled = state.snapshots().all().filter(info -> SnapshotKind.PULLED.includes(info, mirror)).map(SnapshotInfo::getNr).toList();
         draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(state.snapshots().schedule()).addAllMirrorEndedSnapshots(pulled));
         return SnapshotsChanged.getDefaultInstance();
+    }
+
+    private SnapshotsChanged hold(DecisionDraft draft, SnapshotHoldChange hold) {
+        var name = hold.getName();
+        var found = state.snapshots().named(name).filter(info -> !leases.isDeleting(info.getNr()));
+        if (found.isEmpty()) return refused(SnapshotTable.noSuch(name));
+        if (hold.getHeld() && SnapshotKind.RESTORE_POINT.includes(found.get()))
+            return refused("a tier's agent has to delete snapshot " + name + " to go on: hold another snapshot");
+        draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(state.snapshots().schedule()).setSnapshotHold(hold));
+        return SnapshotsChanged.newBuilder().setSnapshot(state.snapshots().named(name).orElseThrow()).build();
     }
 
     /// Why this snapshot cannot be made now.
@@ -252,7 +266,7 @@ final class SnapshotDesk {
     /// goes only if that makes room.
     private void makeRoom(DecisionDraft draft, SnapshotPeriod period, long nowSeconds) {
         var table = state.snapshots();
-        var made = table.scheduled(period);
+        var made = table.scheduled(period).stream().filter(info -> !info.getHeld()).toList();
         for (var info : made) {
             // The deletion that waits may make enough room.
             if (leases.isDeleting()) return;

@@ -144,6 +144,12 @@ public final class NodeTable {
                 .allMatch(SlotNode::getHonoursSnapshotLeases);
     }
 
+    /// Whether a slot has reported a version that knows no holds on snapshots.
+    public boolean anyIgnoresSnapshotHolds() {
+        return nodes.values().stream().anyMatch(node -> reportedSlots.contains(SlotId.of(node)) && !node.getNodeId().isEmpty()
+                && !node.getHonoursSnapshotHolds());
+    }
+
     public boolean isExpelled(String nodeId) {
         return expelled.containsKey(nodeId);
     }

@@ -9,6 +9,7 @@ import dev.cairn.block.TestSeeds;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SnapshotHoldChange;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
@@ -371,5 +372,29 @@ class SnapshotHistoryTest {
             volume.commit(mount, false);
         }
         assertThat(tick(Instant.EPOCH.plusSeconds(3600))).containsExactly("hourly-1970-01-01T01");
+    }
+
+    private SnapshotsChanged hold(String name, boolean held) {
+        return change(ChangeSnapshots.newBuilder().setHold(SnapshotHoldChange.newBuilder().setName(name).setHeld(held)));
+    }
+
+    @Test
+    void a_held_snapshot_outlasts_the_schedule_its_age_and_force_until_it_is_released() {
+        newVolume();
+        var ofUser = SnapshotKind.expiringUndoName(Instant.EPOCH, 1000);
+        var hourly = "hourly-2027-01-01T00";
+        change(create(ofUser, 0));
+        hold(ofUser, true);
+        schedule(1, 0, 0);
+        tick("2027-01-01T00:10");
+        assertThat(hold(hourly, true).getSnapshot().getHeld()).isTrue();
+        assertThat(hold("other", true).getRefused()).contains("there is no snapshot");
+        tick("2027-01-01T01:10");
+        assertThat(tick("2027-02-01T00:10")).containsExactly(ofUser, hourly, "hourly-2027-02-01T00");
+        assertThat(change(delete(hourly, true)).getRefused()).contains("cairn snapshot release " + hourly);
+        assertThat(SnapshotKind.lasting(ServerState.restore(volume.state.snapshot()).snapshots().list(), 0)).hasSize(2);
+        hold(hourly, false);
+        hold(ofUser, false);
+        assertThat(tick("2027-02-01T00:11")).containsExactly("hourly-2027-02-01T00");
     }
 }
