@@ -13,6 +13,7 @@ import dev.cairn.proto.Caller;
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.ExchangeSummaries;
+import dev.cairn.proto.Farewell;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileUse;
 import dev.cairn.proto.FindUsers;
@@ -94,6 +95,7 @@ public final class ReaderFilter {
                     get_totals get_snapshots manage_copies mount_activity"""),
             fields(RegisterMount.getDescriptor(), """
                     node_id node_incarnation again held file_locks refused_rid served term more version format_max"""),
+            fields(Farewell.getDescriptor(), "changes_lost"),
             fields(HeldLock.getDescriptor(), "name mode seq keep"),
             fields(LockName.getDescriptor(), "kind group"),
             fields(Park.getDescriptor(), "step locked_inos locks_any"),

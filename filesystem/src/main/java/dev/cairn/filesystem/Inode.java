@@ -38,7 +38,7 @@ import org.slf4j.LoggerFactory;
 ///    152  u64  zero from      see [#zeroFrom]
 ///    160  u64  project
 ///    168  u64  extents        items of the block map: without any, nobody needs to look for one
-///    176  u64  next file ino  of directories: the number that the next file in it gets
+///    176  u64  next file ino  of directories: the number that the next file in it gets; a multiple of 1024: one of a new group
 ///    184  u64  unwritten      blocks that fallocate has reserved
 ///    192  u64  created seq    of the transaction that gave it its first name
 ///    200  i64  retained until in seconds since 1970; 0: it is not retained. See [Retention]
@@ -84,6 +84,8 @@ public final class Inode {
 
     /// As its item says: what the totals have counted. Null before the first store.
     public Usage counted;
+    /// Not stored. This operation has set `nextFileIno`, so no lost file can have had that number.
+    boolean hasNumberedFile;
     /// Not stored. No extent reaches beyond this block, so a walk need not step over the deleted keys of a file that was longer.
     long extentsEnd = Extents.BLOCKS_MAX;
 

@@ -80,6 +80,7 @@ public final class Inodes {
     /// A file also begins a group if its predecessor is large, or another mount may still be writing that one. Machines that transfer the
     /// two files would otherwise hand one lock back and forth.
     public static long numberOfFile(Tx tx, Inode dir, Time now) {
+        skipLostNumbers(tx, dir);
         long ino = tx.numberOfFile(dir.ino, dir.nextFileIno, (previous, foreign) -> {
             if (previous == dir.ino) return false;
             tx.lockInode(previous, LockMode.WRITE);
@@ -87,7 +88,14 @@ public final class Inodes {
             return file != null && file.isRegular() && (file.size >= LARGE_FILE_BYTES || (foreign && seemsUnfinished(file, now)));
         });
         dir.nextFileIno = ino + 1;
+        dir.hasNumberedFile = true;
         return ino;
+    }
+
+    /// A lost transaction takes the directory's counter back, but file handles still have the numbers that it gave out. So the
+    /// directory's first change after a loss leaves the rest of the group unused. The server never gives a group out twice.
+    private static void skipLostNumbers(Tx tx, Inode dir) {
+        if (!dir.hasNumberedFile && dir.metaSeq != tx.seq() && dir.metaSeq < tx.lossSeq()) dir.nextFileIno = 0;
     }
 
     /// A stream grows by whole sectors, and few finished files end at one.
@@ -138,6 +146,7 @@ public final class Inodes {
     public static void store(Tx tx, Inode inode) {
         long seq = tx.seq();
         if (inode.metaSeq != seq) {
+            if (inode.isDirectory()) skipLostNumbers(tx, inode);
             move(tx, false, inode.metaSeq, seq, inode.ino);
             inode.metaSeq = seq;
         }

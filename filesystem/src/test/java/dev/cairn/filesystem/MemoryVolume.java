@@ -627,6 +627,11 @@ public final class MemoryVolume {
         }
 
         @Override
+        public long lossSeq() {
+            return 0;
+        }
+
+        @Override
         public long numberOfFile(long dir, long next, GroupEnd end) {
             return next % 1024 == 0 || end.isAt(next - 1, false) ? newInodeGroup() : next;
         }

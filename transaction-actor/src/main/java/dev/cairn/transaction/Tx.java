@@ -55,6 +55,9 @@ public interface Tx extends ReadTx {
     /// asked for it.
     long newInodeGroup();
 
+    /// If an inode was last changed below this seq, a mount may have changed it later and lost that change. Ask with the inode's lock.
+    long lossSeq();
+
     /// Says whether a file is to stay the last one of its inode group.
     interface GroupEnd {
         /// @param foreign another mount may have made the file

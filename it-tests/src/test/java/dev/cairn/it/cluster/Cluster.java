@@ -57,6 +57,8 @@ final class Cluster {
     final Map<Long, Twin> twins = new HashMap<>();
     /// By rid, the transactions that are in the journal.
     private final Map<Long, TreeSet<Long>> committed = new HashMap<>();
+    /// All that programs have seen, also those of lost files.
+    final TreeSet<Long> inodeNumbers = new TreeSet<>();
     final TreeSet<Long> fenced = new TreeSet<>();
     private final PriorityQueue<Event> events = new PriorityQueue<>(Comparator.comparingLong(Event::at).thenComparingLong(Event::nr));
     private final Process world = new Process();

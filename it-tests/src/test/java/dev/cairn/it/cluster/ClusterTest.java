@@ -1,6 +1,7 @@
 package dev.cairn.it.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.TestSeeds;
 import dev.cairn.filesystem.Inode;
@@ -26,9 +27,16 @@ class ClusterTest {
     @Test
     void every_answer_is_explained_by_one_order_of_all_calls() {
         var asked = Long.getLong("cairn.seed");
-        if (asked != null) play(asked, !TestSeeds.isSearch());
-        else assertThat(LongStream.rangeClosed(1, HISTORIES).parallel().filter(seed -> play(seed, false)).count())
+        if (asked != null) play(asked, Omission.NONE, !TestSeeds.isSearch());
+        else assertThat(LongStream.rangeClosed(1, HISTORIES).parallel().filter(seed -> play(seed, Omission.NONE, false)).count())
                 .as("histories with a repair").isPositive();
+    }
+
+    @Tag("slow")
+    @Test
+    void an_inode_number_returns_unless_the_mounts_hear_of_losses() {
+        assertThatThrownBy(() -> LongStream.rangeClosed(1, 500).forEach(seed -> play(seed, Omission.LOST_NUMBERS_ARE_SKIPPED, false)))
+                .hasMessageContaining("names a second file");
     }
 
     /// Whatever was lost, repeated or given up: items, blocks and totals agree.
@@ -60,8 +68,9 @@ class ClusterTest {
     }
 
     /// Returns whether a copy was repaired.
-    private static boolean play(long seed, boolean tells) {
+    private static boolean play(long seed, Omission omission, boolean tells) {
         var cluster = new Cluster(seed, 2 + (int) (seed % 2));
+        cluster.omission = omission;
         try {
             for (int n = 0; n < 10; n++) {
                 cluster.run(Duration.ofMillis(cluster.random.nextInt(800)));

@@ -370,7 +370,8 @@ final class Machine extends Cluster.Process implements MountListener {
         int over = connection;
         heardUntil = Math.max(heardUntil, cluster.now + cluster.random.nextLong(200 * MICRO));
         cluster.at(heardUntil, process, () -> {
-            if (connection == over) take(new MountEvent.Heard(message));
+            if (connection == over) take(new MountEvent.Heard(
+                    cluster.omission == Omission.LOST_NUMBERS_ARE_SKIPPED ? message.toBuilder().clearLossSeq().build() : message));
         });
     }
 

@@ -1,9 +1,11 @@
 package dev.cairn.it.cluster;
 
-/// A rule of the leases on snapshots that a history goes without. The product has no switches: the simulation alters what the parts
-/// tell each other.
+/// A rule that a history goes without. The product has no switches: the simulation alters what the parts tell each other.
 enum Omission {
     NONE,
+    /// Mounts do not hear that another one has lost changes.
+    LOST_NUMBERS_ARE_SKIPPED,
+    // The following rules are those of the leases on snapshots.
     /// Readers take a lease of which the server has not heard.
     DELETION_WAITS_FOR_LEASES,
     /// A new server deletes at once.

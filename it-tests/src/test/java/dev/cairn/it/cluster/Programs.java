@@ -175,7 +175,10 @@ final class Programs {
             if (!directory && hasCopy(made[0])) Xattrs.set(tx, made[0], "cairn.hide.copy.tape".getBytes(), "1 4096 object".getBytes(), 0,
                     false, machine.time());
             return "made";
-        }, model -> Model.make(dir, name, directory, made[0]).apply(model), _ -> kernel.given(made[0], directory));
+        }, model -> Model.make(dir, name, directory, made[0]).apply(model), _ -> {
+            if (!cluster.inodeNumbers.add(made[0])) throw new AssertionError("inode number %d names a second file".formatted(made[0]));
+            kernel.given(made[0], directory);
+        });
     }
 
     private void remove(int program, long dir, String name, boolean directory) {

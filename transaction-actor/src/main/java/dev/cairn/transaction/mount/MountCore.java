@@ -126,7 +126,7 @@ public final class MountCore {
                 operations.endCancelled();
             }
             case MountEvent.HoldChanges(boolean held) -> operations.holdChanges(held);
-            case MountEvent.Stop(var done) -> commit(outcome -> farewell(() -> done.accept(outcome)));
+            case MountEvent.Stop(var done) -> commit(outcome -> farewell(outcome != null, () -> done.accept(outcome)));
             case MountEvent.Start(long refusedRid) -> registration.register(refusedRid);
             case MountEvent.Connected _ -> session.resend(Duration.ZERO);
             case MountEvent.Heard(var message) -> heard(message);
@@ -202,6 +202,7 @@ public final class MountCore {
     private void heard(ServerMessage message) {
         if (message.getRid() != settings.rid() || !session.accepts(message.getTerm())) return;
         transactions.format = Math.max(transactions.format, message.getFormat());
+        transactions.lossSeq = Math.max(transactions.lossSeq, message.getLossSeq());
         mapFollower.heard(message);
         if (active() && registration.serverIsNew()) {
             programLocks.termEnded();
@@ -329,7 +330,7 @@ public final class MountCore {
 
     // ---- the end of a mount
 
-    private void farewell(Runnable then) {
+    private void farewell(boolean changesLost, Runnable then) {
         if (!active()) {
             then.run();
             return;
@@ -342,7 +343,7 @@ public final class MountCore {
         effects.after(FAREWELL_MAX, end);
         // With the farewell the mount's blocks go into other hands: nothing may wipe them any more.
         effects.tell(new AllocatorEvent.Stop(() -> effects.later(
-                () -> session.ask(ServerRequest.newBuilder().setFarewell(Farewell.getDefaultInstance()), _ -> end.run()))));
+                () -> session.ask(ServerRequest.newBuilder().setFarewell(Farewell.newBuilder().setChangesLost(changesLost)), _ -> end.run()))));
     }
 
     private void broke(RuntimeException broken) {

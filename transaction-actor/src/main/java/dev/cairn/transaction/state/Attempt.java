@@ -294,6 +294,11 @@ public final class Attempt implements Tx {
     }
 
     @Override
+    public long lossSeq() {
+        return mount.lossSeq;
+    }
+
+    @Override
     public long numberOfFile(long dir, long next, GroupEnd end) {
         // FileNumbers hears of one number, and only when the attempt has succeeded. Until then it would give the same one again.
         if (numbered != 0 && numberedIn != dir) return newInodeGroup();

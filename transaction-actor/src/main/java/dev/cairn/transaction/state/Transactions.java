@@ -59,6 +59,8 @@ public final class Transactions {
     public VolumeClock clock = VolumeClock.getDefaultInstance();
     /// See [Tx#format].
     public int format = Formats.V2;
+    /// See [Tx#lossSeq].
+    public long lossSeq;
     /// The mount has a client key, so the server has given it no seqs and no space.
     public boolean isReader;
     public final InodeGroups inodeGroups = new InodeGroups();

@@ -190,6 +190,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
         leases.end(rid, cause);
         if (!chunks.devices.refuses(draft, rid)) return;
         chunks.devices.drop(rid);
+        if (cause != Cause.FAREWELL && !state.isReader(rid)) draft.changesMayBeLost();
         draft.emit(ServerEvent.newBuilder().setMountGone(ServerEvent.MountGone.newBuilder().setRid(rid).setCause(cause)));
         leases.drop(rid);
         horizon.drop(rid);

@@ -139,6 +139,7 @@ public final class ServerCore {
         formats.startTerm(draft, geometry);
         state.takeDelta();     // what the replay collected
         draft.skipReservedSeqs();
+        draft.changesMayBeLost();
         snapshots.startTerm(nowNanos);
         locks.startTerm(draft);
         leases.startTerm(nowNanos);
@@ -434,6 +435,7 @@ public final class ServerCore {
         // A repeat: the first one was taken, or the mount was given up before.
         if (!leases.lives(request.getRid())) draft.reply(request, taken);
         else once(request, nowNanos, () -> {
+            if (request.getFarewell().getChangesLost() && !state.isReader(request.getRid())) draft.changesMayBeLost();
             mounts.gone(draft, request.getRid(), ServerEvent.MountGone.Cause.FAREWELL);
             draft.reply(request, taken);
         });

@@ -36,6 +36,7 @@ public final class DecisionDraft {
     private final List<ServerMessage> sends = new ArrayList<>();
     private long eventBytes;
     private long nextSeq;
+    private long lossSeq;
     private long nextEpochId;
 
     public DecisionDraft(ServerState state) {
@@ -81,7 +82,7 @@ public final class DecisionDraft {
 
     public ServerMessage.Builder stamped(ServerMessage.Builder message) {
         return message.setTerm(state.term()).setFormat(state.format()).setMapVersion(state.chunks().version())
-                .setCompactionRound(dataChoice.withheld.round().getId());
+                .setCompactionRound(dataChoice.withheld.round().getId()).setLossSeq(lossSeq);
     }
 
     public void reply(long rid, long requestNr, ServerReply.Builder reply) {
@@ -129,6 +130,12 @@ public final class DecisionDraft {
     /// A former term may have given out any seq below the state's end, so a new term skips the rest of the reserve.
     public void skipReservedSeqs() {
         nextSeq = state.seqEnd();
+    }
+
+    /// A mount may have lost changes, and with them the record of which inode numbers its programs have seen. Call this before another
+    /// mount gets its locks.
+    public void changesMayBeLost() {
+        lossSeq = nextSeq;
     }
 
     public InodeGrant inodes() {
