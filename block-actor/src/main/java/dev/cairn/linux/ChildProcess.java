@@ -92,7 +92,7 @@ public final class ChildProcess {
     }
 
     /// A file in memory needs no reader, and no room on the system disk.
-    private static int memoryFile() throws IOException {
+    public static int memoryFile() throws IOException {
         int fd = Binding.run("memfd_create",
                 (errno, arena) -> (int) MEMFD_CREATE.invokeExact(errno, arena.allocateFrom("child"), MFD_CLOEXEC));
         if (fd < 0) {

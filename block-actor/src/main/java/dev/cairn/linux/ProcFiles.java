@@ -42,6 +42,12 @@ public final class ProcFiles {
         return Stream.ofNullable(directory.toFile().list()).flatMap(Stream::of).map(directory::resolve);
     }
 
+    /// Whether the process of this directory has its working directory or an open file below the mount point.
+    public static boolean uses(Path process, Path mount) {
+        return Stream.concat(Stream.of("cwd", "root", "exe").map(process::resolve), entries(process.resolve("fd")))
+                .flatMap(link -> link(link).stream()).anyMatch(target -> target.startsWith(mount));
+    }
+
     /// The name that the process of this directory has chosen. It may have any characters.
     public static String program(Path process) {
         return new String(value(process.resolve("comm")).getBytes(StandardCharsets.ISO_8859_1), StandardCharsets.UTF_8);

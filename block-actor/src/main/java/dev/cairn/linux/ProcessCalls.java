@@ -18,8 +18,12 @@ import java.util.function.IntPredicate;
 
 /// What it takes to stop the threads that read a descriptor, and to pass it on to another program in this process.
 public final class ProcessCalls {
+    public static final int SIGKILL = 9;
+    public static final int SIGUSR1 = 10;
+
     private static final MethodHandle SYSCALL = variadic("syscall", 1, JAVA_LONG, JAVA_LONG, JAVA_LONG, JAVA_LONG, JAVA_LONG);
     private static final int GETTID = Architecture.choose(186, 178);
+    private static final int KILL = Architecture.choose(62, 129);
     private static final int TGKILL = Architecture.choose(234, 131);
     private static final int FCNTL = Architecture.choose(72, 25);
     private static final int DUP3 = Architecture.choose(292, 24);
@@ -43,6 +47,11 @@ public final class ProcessCalls {
     /// Makes a thread of this process begin its system call again. The JVM catches SIGPIPE, and does nothing about it.
     public static void wake(int threadId) {
         syscall(TGKILL, ProcessHandle.current().pid(), threadId, SIGPIPE);
+    }
+
+    /// Returns 0, or minus errno. A ProcessHandle would first read /proc/PID/stat, which can wait for a mount of this process.
+    public static int kill(int pid, int signal) {
+        return syscall(KILL, pid, signal, 0);
     }
 
     public static void setBlocking(int fd, boolean blocking) {

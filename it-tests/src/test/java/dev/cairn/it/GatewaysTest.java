@@ -7,34 +7,56 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.SplittableRandom;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// The guides' commands start Samba and NFS-Ganesha under a real systemd, with the files of deploy/, and real clients use them.
 /// The long form adds versitygw, which takes minutes to build.
 @Tag("slow")
+@Tag("split")
 class GatewaysTest {
     private static final Path ROOT = TestVolume.repositoryRoot();
+    private static final boolean WITH_S3 = Boolean.getBoolean("cairn.long");
 
     @Test
     void the_recipes_serve_their_clients() throws IOException {
+        var steps = WITH_S3 ? "mount s3_needs_the_option join smb nfs uploads s3 s3_tier restart crash s3_crash"
+                : "mount join smb nfs uploads restart crash";
+        run(Stream.of(steps.split(" ")).map(step -> "gateways.py " + step));
+    }
+
+    /// The last round is an omission: it goes without the mount option, and has to find a loss.
+    @Test
+    void every_acknowledgement_survives_kills_and_evictions() throws IOException {
+        var random = new SplittableRandom(Long.getLong("cairn.seed", 1));
+        var faults = new ArrayList<>(List.of("kill", "evict", "kill_in_restart"));
+        Collections.shuffle(faults, random);
+        var steps = new ArrayList<>(List.of("make_cluster", "start_gateways", "count_commits"));
+        faults.forEach(fault -> steps.add("play %s %d".formatted(fault, random.nextInt(1 << 30))));
+        steps.add("omit_the_option " + random.nextInt(1 << 30));
+        run(steps.stream().map(step -> "acknowledgements.py " + step));
+    }
+
+    private static void run(Stream<String> steps) throws IOException {
         BootTest.needsNamespaces();
         DebianTool.assumeThere("smbd", "samba samba-vfs-modules");
         DebianTool.assumeThere("smbclient", "smbclient");
         DebianTool.assumeThere("ganesha.nfsd", "nfs-ganesha-vfs");
         DebianTool.assumeThere("nfs-ls", "libnfs-utils");
+        if (WITH_S3) {
+            DebianTool.assumeInstalled("rclone", "rclone");
+            assumeTrue(TestVolume.shell("/usr/bin/python3 -c 'import boto3' || apt-get install -y -qq python3-boto3").code() == 0,
+                    "boto3 is not installed and cannot be: apt-get install python3-boto3");
+        }
         try (var scratch = new Scratch()) {
-            var arguments = new ArrayList<>(List.of(ROOT, scratch.dir));
-            if (Boolean.getBoolean("cairn.long")) {
-                DebianTool.assumeInstalled("rclone", "rclone");
-                assumeTrue(TestVolume.shell("/usr/bin/python3 -c 'import boto3' || apt-get install -y -qq python3-boto3").code() == 0,
-                        "boto3 is not installed and cannot be: apt-get install python3-boto3");
-                arguments.add(versitygw());
-            }
-            System.out.println(TestVolume.program(Duration.ofMinutes(14), "bash", "gateways.sh", arguments.toArray()).orFail().out());
+            var arguments = Stream.concat(Stream.of(ROOT, scratch.dir, WITH_S3 ? versitygw() : ""), steps).toArray();
+            System.out.println(TestVolume.program(Duration.ofMinutes(14), "bash", "gateways.sh", arguments).orFail().out());
         }
     }
 

@@ -39,6 +39,13 @@ def mapped(fd):
     return mmap.mmap(fd, 1)
 
 
+def reads_ahead(fd):
+    """The kernel goes on reading after the close, as after HDF5 has read a slice of a cold file."""
+    flock(fd)
+    os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+    os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_WILLNEED)
+
+
 def is_refused(take, fd):
     """Closes the file."""
     view = None
@@ -80,7 +87,7 @@ def seconds_to_refuse(directory):
 
 def check(load, seconds_max):
     for where, other in ("one mount", A), ("two mounts", B):
-        refused = {take.__name__: refusals(take, (A, other)) for take in (flock, ofd, asks_first, mapped)}
+        refused = {take.__name__: refusals(take, (A, other)) for take in (flock, ofd, asks_first, mapped, reads_ahead)}
         print(f"{load}, {where}: refused of {TURNS} turns: {refused}", flush=True)
         assert not any(refused.values())
         seconds = seconds_to_refuse(other)
@@ -94,7 +101,7 @@ def keep_busy(directory):
 
 
 with open(A + "/turns.lock", "w") as file:
-    file.write("x")
+    file.write("x" * (2 << 20))
 check("idle", 0.2)
 for mount in [A, B] * 4:
     multiprocessing.get_context("fork").Process(target=keep_busy, args=(mount,), daemon=True).start()

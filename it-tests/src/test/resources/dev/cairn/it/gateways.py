@@ -26,10 +26,14 @@ def sh(script: str) -> str:
     return ran.stdout
 
 
-def follow(guide: str, heading: str) -> str:
-    """Runs the commands below a heading of a guide."""
+def commands(guide: str, heading: str) -> str:
+    """Returns the commands below a heading of a guide."""
     section = Path(f'/usr/share/doc/cairn/docs/guides/{guide}.md').read_text().split(f'\n## {heading}\n')[1].split('\n## ')[0]
-    return sh('\n'.join(re.findall('^    (.*)', section, re.M)))
+    return '\n'.join(re.findall('^    (.*)', section, re.M))
+
+
+def follow(guide: str, heading: str) -> str:
+    return sh(commands(guide, heading))
 
 
 def eventually(action):
@@ -59,16 +63,13 @@ def release(path: Path) -> int:
     return version
 
 
-def mount_at_once() -> None:
-    sh(UP + ' -o dos_offline,dirsync')
-
-
-def mount_by_guides() -> None:
+def mount() -> None:
     sh(UP)
-    follow('smb', 'Mount')
+
+
+def s3_needs_the_option() -> None:
     refused('cairn-s3@archive.service failed', follow, 's3', 'Start')
-    sh('grep "with the option dirsync" /var/log/units; systemctl disable --now cairn-s3@archive; userdel cairn-s3')
-    follow('s3', 'Mount')
+    sh('grep "run cairn restart -o gateway /archive$" /var/log/units; systemctl disable --now cairn-s3@archive; userdel cairn-s3')
 
 
 def join() -> None:
@@ -87,6 +88,10 @@ def smb() -> None:
     follow('smb', 'Start')
     sh(r'printf "secret\nsecret\n" | smbpasswd -s -a alice; echo first >first')
     eventually(lambda: smbclient('ls'))
+    # The guide's first step comes late, as on a gateway of version 0.8.
+    eventually(lambda: smbclient('ls') + sh("cairn status /archive | grep -A3 'gateway-unsafe' | grep 'cairn restart -o gateway /archive'"))
+    follow('smb', 'Mount')
+    assert 'gateway-unsafe' not in smbclient('ls') + sh('cairn status --json /archive || true')
     smbclient('put first hidden; setmode hidden +h; put first report')
     (SHARED / 'cold').write_text('first\n')
     stored = dos_attributes('hidden')
@@ -134,6 +139,7 @@ def lock_elsewhere(name: str) -> None:
 
 
 def nfs() -> None:
+    assert commands('nfs', 'Mount') == commands('s3', 'Mount') == commands('smb', 'Mount')
     follow('nfs', 'Start')
     names = eventually(nfs_names)
     # The server begins with a grace period.
@@ -210,9 +216,15 @@ def kill_node_after(action) -> None:
 
 
 def crash() -> None:
+    clients = [nfs_client(), NfsClient(0, '/snapshots')]
+    handles = [clients[0].open('/report'), clients[1].open('/daily-2020-01-02T00/shared/report')]
+    # The open directory keeps the device number from the next mount.
+    device = os.fstat(os.open('/archive', os.O_RDONLY)).st_dev
     kill_node_after(lambda: os.setxattr('/archive/shared/report', 'user.tags', b'late'))
     assert os.getxattr('/archive/shared/report', 'user.tags') == b'late'
     assert 'report' in eventually(lambda: smbclient('ls')) and 'report' in eventually(nfs_names)
+    assert os.stat('/archive').st_dev != device
+    assert [client.size(handle) for client, handle in zip(clients, handles)] == [len('third\n'), len('second\n')]
 
 
 def s3_secret() -> str:

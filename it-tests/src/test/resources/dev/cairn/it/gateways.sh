@@ -1,5 +1,6 @@
 #!/bin/bash
-# gateways.sh REPOSITORY DIR [VERSITYGW]: prepares a host with systemd, and runs gateways.py there. See GatewaysTest.
+# gateways.sh REPOSITORY DIR VERSITYGW STEP...: prepares a host with systemd, and runs each step there, such as "gateways.py smb".
+# VERSITYGW may be empty. See GatewaysTest.
 set -eEu
 here=$(dirname "$0")
 W=$2 SHARED=("$1" "$("$1/cairn" java-home)")
@@ -16,7 +17,7 @@ END
 DESTDIR=$W/a/root/package "$1/deploy/install" --prefix /usr
 cp /etc/netconfig "$W/a/etc/"
 mkdir "$W/a/root/bin"
-[ $# = 2 ] || cp "$3" "$W/a/root/bin/versitygw"
+[ -z "$3" ] || { cp "$3" "$W/a/root/bin/versitygw"; on a "ln -sf ${1@Q}/cairn /usr/bin/cairn"; }
 on a 'mount --bind /root/package/usr/share/doc /usr/share/doc
     mount --bind /root/bin /usr/local/bin
     cp /root/package/usr/lib/systemd/system/* /units/
@@ -30,10 +31,7 @@ on a 'mount --bind /root/package/usr/share/doc /usr/share/doc
     sed -i "/^\[global/a interfaces = 127.0.0.1\nbind interfaces only = yes" smb.conf
     sed -i "/^NFS_CORE_PARAM/a Bind_Addr = 127.0.0.1;" ganesha.conf'
 
-# S3 belongs to the long form, which also has the time to mount once for each guide.
-steps='mount_at_once join smb nfs uploads restart crash'
-[ $# = 2 ] || steps='mount_by_guides join smb nfs uploads s3 s3_tier restart crash s3_crash'
-for step in $steps; do
+for step in "${@:4}"; do
     echo "== $SECONDS s: $step"
-    on a "cd /root; ADDRESS=$(address a) python3 -Bu ${here@Q}/gateways.py $step"
+    on a "cd /root; ADDRESS=$(address a) python3 -Bu ${here@Q}/$step"
 done

@@ -10,13 +10,13 @@ TRY_LOCK, UNLOCK = 1, 2
 
 
 class NfsClient:
-    def __init__(self, uid: int) -> None:
+    def __init__(self, uid: int, export: str = '/shared') -> None:
         self.context = c_void_p(LIBRARY.nfs_init_context())
         LIBRARY.nfs_set_version(self.context, 4)
         LIBRARY.nfs_set_uid(self.context, uid)
         LIBRARY.nfs_set_timeout(self.context, 200_000)
         LIBRARY.nfs4_set_client_name(self.context, os.urandom(8).hex().encode())
-        self.call('mount', b'127.0.0.1', b'/shared')
+        self.call('mount', b'127.0.0.1', export.encode())
 
     def call(self, name: str, *arguments) -> int:
         result = getattr(LIBRARY, 'nfs_' + name)(self.context, *arguments)
@@ -38,9 +38,9 @@ class NfsClient:
         assert self.call('pwrite', file, c_uint64(offset), c_uint64(len(data)), data) == len(data)
         self.call('fsync', file)
 
-    def size(self, path: str) -> int:
+    def size(self, file: str | c_void_p) -> int:
         fields = (c_uint64 * 20)()
-        self.call('stat64', path.encode(), fields)
+        self.call(*(('stat64', file.encode()) if isinstance(file, str) else ('fstat64', file)), fields)
         return fields[7]
 
     def lock(self, file: c_void_p, operation: int = TRY_LOCK) -> None:

@@ -28,6 +28,8 @@ public final class FileHandles {
         private long failedAtNanos;
         private Errno writeBackError;
         private volatile boolean flushed;
+        /// The gateway process that has opened the file, or 0. It is set before the handle is known.
+        public int gatewayPid;
 
         /// @param flags    of open(2)
         /// @param openedAs the FOPEN_ flags of the reply
@@ -163,6 +165,12 @@ public final class FileHandles {
     /// Looks at all open files.
     public boolean isOpenForWriting(long ino) {
         return files.values().stream().anyMatch(file -> file.ino == ino && file.accessMode != FuseProtocol.O_RDONLY);
+    }
+
+    /// Whether the gateway has the file open for writing, and its FLUSH is still to come. Looks at all open files.
+    public boolean awaitsClose(long ino, int gatewayPid) {
+        return files.values().stream().anyMatch(file -> file.ino == ino && file.gatewayPid == gatewayPid && !file.flushed
+                && file.accessMode != FuseProtocol.O_RDONLY);
     }
 
     public boolean mayMapForWriting(long handle) {

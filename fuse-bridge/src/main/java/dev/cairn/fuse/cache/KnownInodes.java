@@ -318,7 +318,7 @@ public final class KnownInodes {
         }
     }
 
-    boolean isUnlinked(long ino) {
+    public boolean isUnlinked(long ino) {
         return (get(ino, STATE) & UNLINKED) != 0;
     }
 

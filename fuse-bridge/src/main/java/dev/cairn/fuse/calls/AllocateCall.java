@@ -40,7 +40,7 @@ final class AllocateCall implements Call {
         try {
             do done += Math.min(length - done, request.run(OperationKind.ofFallocate(mode), this::step, this::grew));
             while (done < length);
-            if (calls.durability.all() || calls.durability.isForced()) request.commit();
+            if (calls.durability.all() || calls.durability.isForced() || calls.durability.gatewayWants(request, ino)) request.commit();
         } catch (Errno.Failure e) {
             // The part that is done stays, but after an error the kernel believes that nothing has changed.
             if (done == 0 && ends.written == 0) throw e;

@@ -1,6 +1,8 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.FencedException;
+import dev.cairn.block.WritesLostException;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Preallocation;
@@ -35,6 +37,7 @@ import dev.cairn.proto.CommandRecord;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.mount.Loss;
 import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.mount.Submitter;
 import dev.cairn.util.Threads;
@@ -67,7 +70,11 @@ public final class Calls implements RequestHandler {
     /// @param options that it is mounted with, as /proc/self/mountinfo has them
     /// @param fsid    of the volume, and `rid` of the mount: for StatVolume
     public record Settings(String mount, long device, Set<String> options, boolean parallelDirectWrites, Preallocation preallocation,
-                           CachePolicy cache, InitNegotiation negotiated, Transport transport, long fsid, LongSupplier rid) {}
+                           CachePolicy cache, InitNegotiation negotiated, Transport transport, long fsid, LongSupplier rid) {
+        public boolean isGateway() {
+            return options.contains("gateway");
+        }
+    }
 
     /// What the file system is mounted with now: `mount -o remount` tells nobody. Empty when it is not there.
     @FunctionalInterface
@@ -84,6 +91,7 @@ public final class Calls implements RequestHandler {
     final StickyBit stickyBit = new StickyBit();
     final OwnRenames ownRenames = new OwnRenames();
     public final Durability durability;
+    public final GatewayProcesses gateways;
     public final KernelCache kernelCache;
     final FuseMetrics metrics;
     public final ActivityReporter activity;
@@ -145,7 +153,8 @@ public final class Calls implements RequestHandler {
         waitingReaders = new Semaphore(settings.transport() == Transport.IO_URING ? 0 : DeviceReaders.COUNT - 1);
         accessTimes = new AccessTimes(settings.mount(), settings.options(), mounted);
         readOnlyMounts = new ReadOnlyMounts(settings, submitter.isReader());
-        durability = new Durability(settings.options());
+        durability = new Durability(settings);
+        gateways = new GatewayProcesses(settings.mount(), settings.isGateway());
         this.kernelCache = kernelCache;
         this.cpuLatency = cpuLatency;
         checksumErrors = Counter.builder("cairn.data.checksum.errors").description("Requests that met a wrong checksum").register(registry);
@@ -189,11 +198,19 @@ public final class Calls implements RequestHandler {
         return metrics.requests();
     }
 
+    /// Runs before any call hears of the loss.
+    public void recordLoss(Loss loss) {
+        gateways.fence(loss.why());
+        losses.record(loss);
+    }
+
     // ---- for requests
 
     /// Reports a failed transfer, and returns the error for its caller.
     public Errno.Failure ioFailed(DataPlan plan, String verb, DeviceException why) {
         if (why instanceof ChecksumException) checksumErrors.increment();
+        // A transfer can learn of an eviction before the mount does.
+        if (why instanceof FencedException || why instanceof WritesLostException) gateways.fence(why.getMessage());
         log.error("inode {}: {} bytes at {} cannot be {}: {}", plan.ino(), plan.bytes(), plan.offset(), verb, why.getMessage());
         return Errno.EIO.failure();
     }

@@ -54,7 +54,7 @@ final class Dispatch {
         // The kernel sends FSYNC only when it has reported every failed write-back through this handle, so close need not.
         if (request.buffer.opcode() == FuseProtocol.FSYNC && request.buffer.has(Long.BYTES))
             OpenCall.takeWriteBackError(request.calls, request.buffer.argU64(0));
-        request.replyAfter(request.calls.client.startCommit().thenApply(error -> request.lossCheck.failsFsync() ? Errno.EIO : error));
+        request.replyAfter(request.calls.client.startCommit().thenApply(error -> request.failsFsync() ? Errno.EIO : error));
     }
 
     /// sync(2) asks every file system, so a mount that is cut off from its server must not hold up the whole machine for ever.

@@ -1,19 +1,19 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.fuse.wire.FuseProtocol;
-import java.util.Set;
 
 /// Which changes are durable before they are answered. The kernel asks for an fsync itself after what is written through its
 /// cache on a `sync` mount; of `dirsync`, and of the rest of `sync`, it leaves everything to the file system.
 public final class Durability {
     private final boolean names;
     private final boolean all;
+    private final boolean gateway;
     private volatile boolean forced;
 
-    /// @param options as /proc/self/mountinfo has them
-    Durability(Set<String> options) {
-        names = options.contains("dirsync");
-        all = options.contains("sync");
+    Durability(Calls.Settings settings) {
+        names = settings.options().contains("dirsync");
+        all = settings.options().contains("sync");
+        gateway = settings.isGateway();
     }
 
     /// While this is set, what a POSIX call changes is durable before the answer. The kernel does not know that, and asks for no fsync.
@@ -32,6 +32,23 @@ public final class Durability {
 
     boolean wants(int opcode, boolean changes) {
         return changes && (all || forced || (names && (FuseProtocol.isOfNames(opcode) || isOfXattrs(opcode))));
+    }
+
+    /// Whether close(2) of a descriptor that can write waits for a commit.
+    boolean commitsAtClose() {
+        return gateway;
+    }
+
+    /// Whether the option `gateway` makes a change other than a write wait for a commit. Ask after the change.
+    ///
+    /// @param file the file that the call has opened, or whose attributes it has changed; 0 for the other calls on names
+    boolean gatewayWants(Request request, long file) {
+        if (!gateway || file == 0) {
+            return gateway;
+        }
+        // A crash takes a file without a name anyway. SMB promises nothing for a file until its close, which commits.
+        return !request.calls.known.isUnlinked(file)
+                && !(request.caller.isSamba() && request.calls.handles.awaitsClose(file, request.caller.pid()));
     }
 
     /// `dirsync` covers xattrs for S3 gateways, which keep tags and locks there and never call fsync.

@@ -84,11 +84,14 @@ final class OpenCall implements Call {
         int openedAs = directIo(calls, inode, flags);
         // A mapping that is older than the retention may have changed cached pages. The kernel drops them when it opens the file.
         if (!retained || !calls.handles.mayBeMappedForWriting(node)) openedAs |= FOPEN_KEEP_CACHE;
-        // FLUSH costs a round trip at each close(2), so only locks and the errors of a mapping's write-back get one. A reader's
+        // FLUSH costs a round trip at each close(2), so only locks, commits and the errors of a mapping's write-back get one. A reader's
         // close would also take such an error away from the writer.
-        if ((flags & O_ACCMODE) != O_RDWR && !calls.has(POSIX_LOCKS)) openedAs |= FOPEN_NOFLUSH;
+        boolean flushes = (flags & O_ACCMODE) == O_RDWR || calls.has(POSIX_LOCKS) || (writes && calls.durability.commitsAtClose());
+        if (!flushes) openedAs |= FOPEN_NOFLUSH;
         request.buffer.replyOpened(calls.assumedKernel.heeded(openedAs));
-        return new OpenFile(node, request.buffer.generation(), flags, openedAs);
+        var file = new OpenFile(node, request.buffer.generation(), flags, openedAs);
+        file.gatewayPid = request.caller.pid();
+        return file;
     }
 
     private static boolean givesPrivileges(ReadTx tx, Inode inode) {
@@ -119,6 +122,7 @@ final class OpenCall implements Call {
         Call unlock = calls.has(POSIX_LOCKS) ? LockCall.flush(request) : () -> {};
         return () -> {
             unlock.serve();
+            if (calls.durability.commitsAtClose() && calls.handles.writes(handle)) request.commit();
             // This does not count as telling the handle: a child that closes its inherited copy ignores the error.
             if (calls.losses.isUntold(handle) && calls.handles.writes(handle)) throw Errno.EIO.failure();
             Errno failed = takeWriteBackError(calls, handle);

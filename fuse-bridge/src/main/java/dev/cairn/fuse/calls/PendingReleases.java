@@ -5,6 +5,9 @@ import dev.cairn.fuse.transport.Backlog;
 import dev.cairn.util.Poll;
 import dev.cairn.util.Threads;
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.NullMarked;
 
@@ -17,7 +20,11 @@ public final class PendingReleases {
     private static final Poll WITH_COUNT = new Poll(Duration.ofSeconds(2), LOOK_AGAIN);
     /// Without the kernel's count, the whole time passes whenever the file is still open.
     private static final Poll WITHOUT_COUNT = new Poll(Duration.ofMillis(250), LOOK_AGAIN);
+    /// A whole read-ahead crosses a slow link in this time.
+    private static final Poll READS = new Poll(Duration.ofSeconds(60), Duration.ofMillis(1));
 
+    /// The handle of each READ that waits in the node, by the number of its request.
+    private final Map<Long, Long> reads = new ConcurrentHashMap<>();
     private final LockOwners owners;
     private final FileHandles handles;
     private final Backlog backlog;
@@ -33,17 +40,41 @@ public final class PendingReleases {
     public void await(long ino, Runnable then) {
         threads.execute(() -> {
             if (mayBeClosed(ino)) {
-                var barrier = backlog.barrier();
-                (backlog.isKnown() ? WITH_COUNT : WITHOUT_COUNT).until(() -> barrier.getAsBoolean() || !mayBeClosed(ino));
+                // Each request of a read-ahead holds the open file, so the kernel makes the RELEASE only after the last reply.
+                awaitBacklog(ino);
+                var closed = possiblyClosed(ino);
+                var earlier = reads.entrySet().stream().filter(read -> closed.contains(read.getValue())).map(Map.Entry::getKey).toList();
+                READS.until(() -> earlier.stream().noneMatch(reads::containsKey));
+                if (backlog.isKnown() || !earlier.isEmpty()) {
+                    awaitBacklog(ino);
+                }
             }
             then.run();
         });
     }
 
-    /// A release submits its unlocks inside the monitor, so they precede whatever follows this.
+    private void awaitBacklog(long ino) {
+        var barrier = backlog.barrier();
+        (backlog.isKnown() ? WITH_COUNT : WITHOUT_COUNT).until(() -> barrier.getAsBoolean() || !mayBeClosed(ino));
+    }
+
+    /// A READ for the page cache is about to leave the backlog without its reply.
+    void readWaits(long request, long handle) {
+        reads.put(request, handle);
+    }
+
+    void forgetRead(long request) {
+        reads.remove(request);
+    }
+
     private boolean mayBeClosed(long ino) {
+        return !possiblyClosed(ino).isEmpty();
+    }
+
+    /// A release submits its unlocks inside the monitor, so they precede whatever follows this.
+    private List<Long> possiblyClosed(long ino) {
         synchronized (owners) {
-            return owners.handles(ino).stream().anyMatch(handles::mayBeClosed);
+            return owners.handles(ino).stream().filter(handles::mayBeClosed).toList();
         }
     }
 }

@@ -87,7 +87,7 @@ final class PlainCall implements Call {
 
     private void answer() {
         boolean durable = calls.durability.wants(buffer.opcode(), kind.hold() != Hold.READ);
-        if (durable) request.mayWait();
+        if (durable || (kind.hold() != Hold.READ && calls.settings.isGateway())) request.mayWait();
         if (kind == OperationKind.READLINK) calls.accessTimes.read(request, kind, this::look, _ -> done());
         else if (kind.hold() == Hold.READ) request.read(kind, this::look, _ -> done());
         else if (guard != null) guard.withoutWritersElsewhere(kind, this::runToEnd);
@@ -101,11 +101,16 @@ final class PlainCall implements Call {
         if (absent) replyAbsent();
         try {
             // The call may have waited while commits were forced. On a reader it has not, and a hand-over would repeat its change.
-            if ((durable && !nameless) || (kind.hold() != Hold.READ && !request.isOnReader() && calls.durability.isForced())) request.commit();
+            if ((durable && !nameless) || (kind.hold() != Hold.READ && !request.isOnReader()
+                    && (calls.durability.isForced() || calls.durability.gatewayWants(request, changedFile())))) request.commit();
         } catch (Errno.Failure e) {
             takeBack();
             throw e;
         }
+    }
+
+    private long changedFile() {
+        return opened != null ? opened.ino : buffer.opcode() == SETATTR || Durability.isOfXattrs(buffer.opcode()) ? buffer.node() : 0;
     }
 
     private void lookUpAgainIfRevalidation() {

@@ -58,6 +58,16 @@ public record Program(String name, int nice) {
         return mappings.isEmpty() || mappings.stream().anyMatch(line -> line.contains("/[aio]") || line.contains("[io_uring]"));
     }
 
+    /// The process of a thread; 0 if /proc does not tell.
+    static int process(int thread) {
+        return values(status(thread), "Tgid:").mapToInt(Integer::parseInt).findFirst().orElse(0);
+    }
+
+    /// 0 if /proc does not tell.
+    public static int parent(int pid) {
+        return values(status(pid), "PPid:").mapToInt(Integer::parseInt).findFirst().orElse(0);
+    }
+
     /// The supplementary groups, which requests do not carry.
     public static Set<Long> groups(int pid) {
         return values(status(pid), "Groups:").map(Long::valueOf).collect(Collectors.toSet());

@@ -63,6 +63,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
     private final KillWatch.Watched watched;
     private final RequestOperation operation;
 
+    GatewayProcesses.Caller caller = GatewayProcesses.Caller.OTHER;
     private long beganAt;
     private boolean onReader;
     /// A request that has left its reader may wait for long, and counts as a user of this inode meanwhile.
@@ -118,6 +119,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
         calls.requestCame(!isOneWay(buffer.opcode()));
         // Dirty pages belong to the file, whichever process has them written back.
         watched.open(buffer.unique(), isWriteBack() || isOneWay(buffer.opcode()) ? 0 : buffer.pid());
+        caller = calls.gateways.identify(buffer.pid(), beganAt);
         onReader = true;
         lossCheck.begin();
         privilegesTaken = false;
@@ -163,6 +165,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
     private void beginWait() {
         if (waits || isOneWay(buffer.opcode())) return;
         waits = true;
+        if (buffer.opcode() == READ && buffer.has(IO_BYTES) && locksPages())
+            calls.pendingReleases.readWaits(buffer.unique(), buffer.argU64(FuseProtocol.IO_HANDLE));
         calls.backlog().beginWait(buffer.unique());
         if (watched.isCancelled()) calls.backlog().endWait(buffer.unique());
     }
@@ -213,8 +217,9 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
         long changed = call == null ? 0 : call.changes();
         if (privilegesTaken && changed != 0) calls.kernelCache.attributesChanged(changed);
         if (waits) calls.backlog().endWait(buffer.unique());
-        waits = false;
         if (!isOneWay(buffer.opcode())) send();
+        if (waits) calls.pendingReleases.forgetRead(buffer.unique());
+        waits = false;
         if (!onReader) {
             calls.handles.users.touch(awaitedIno);
             calls.handles.users.add(awaitedIno, -1);
@@ -288,6 +293,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
         // Several pages are read-ahead, which no signal ends. After its failure the kernel asks for the page that a program needs.
         if (buffer.opcode() == READ && locksPages() && buffer.argU32(FuseProtocol.IO_SIZE) > Libc.pageBytes()) throw Errno.EAGAIN.failure();
         mayWait();
+        // A program waits for this page, so its file is open.
+        calls.pendingReleases.forgetRead(buffer.unique());
         var left = turn;
         leaveGate();
         var answer = ArchiveWait.await(this, blocks, snapshotNr, kind.hold() != Hold.READ, Duration.ofNanos(System.nanoTime() - beganAt));
@@ -310,6 +317,12 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
         leaveGate();
         calls.client.commit();
         lossCheck.requireChangesKept();
+    }
+
+    /// Whether an fsync has to report a loss. A gateway that has started since then need not hear of it: its clients send their
+    /// bytes again, and would take the error for final.
+    boolean failsFsync() {
+        return caller.isGateway() ? calls.gateways.isFenced(caller) || lossCheck.isUntold() : lossCheck.failsFsync();
     }
 
     /// Whether the request's descriptor was open when changes of its file were lost, and has not heard of that.

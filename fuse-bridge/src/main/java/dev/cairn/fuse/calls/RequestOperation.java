@@ -49,6 +49,7 @@ final class RequestOperation extends AwaitedOperation {
         try {
             // What was planned has to be finished or abandoned.
             if (pin() == null) request.lossCheck.beforeAttempt();
+            if (pin() == null && request.calls.gateways.isFenced(request.caller)) throw Errno.EIO.failure();
             attempt(tx);
         } catch (NotReady | Errno.Failure undone) {
             if (closed) watched.reopen();

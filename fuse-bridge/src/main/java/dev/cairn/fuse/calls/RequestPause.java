@@ -234,6 +234,7 @@ public final class RequestPause {
         calls.handles.save(saved);
         calls.listings.save(saved);
         calls.failedWriteBacks.save(saved);
+        calls.gateways.save(saved);
         calls.losses.save(saved.getLossesBuilder());
         saved.addAllLateInodes(lateInodes).addAllInterrupted(calls.interrupted).addAllRequests(calls.longWaits.unanswered());
         held.forEach(request -> saved.addRequests(request.bytes));
@@ -248,6 +249,7 @@ public final class RequestPause {
         calls.handles.restore(saved);
         calls.listings.restore(saved);
         calls.failedWriteBacks.restore(saved);
+        calls.gateways.restore(saved);
         calls.losses.restore(saved.getLosses());
         calls.interrupted.addAll(saved.getInterruptedList());
         synchronized (calls.lockOwners) {
@@ -258,7 +260,7 @@ public final class RequestPause {
     /// In the successor, before its readers start.
     public void resume(SavedMount saved, CompletableFuture<?> cancelled) {
         if (!new MountParking(calls.client).reclaim(saved.getFileLocksList(), cancelled)) {
-            calls.losses.record(new Loss("the restart took too long", List.of(), saved.getFileLocksList()));
+            calls.recordLoss(new Loss("the restart took too long", List.of(), saved.getFileLocksList()));
             calls.coherence.lost();
         }
         if (isShared()) {

@@ -42,7 +42,7 @@ final class XattrCalls {
     static void get(RequestBuffer buffer, Calls calls, ReadTx tx) {
         buffer.need(GETXATTR_BYTES);
         var name = name(buffer, calls, GETXATTR_BYTES);
-        boolean computed = DosAttributes.isName(name) && calls.settings.options().contains("dos_offline");
+        boolean computed = DosAttributes.isName(name) && (calls.settings.isGateway() || calls.settings.options().contains("dos_offline"));
         sized(buffer, computed ? DosAttributes.get(tx, buffer.node()) : Xattrs.get(tx, buffer.node(), name));
     }
 

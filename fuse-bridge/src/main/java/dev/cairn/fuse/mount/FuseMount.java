@@ -21,6 +21,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -70,7 +71,7 @@ final class FuseMount {
 
     SavedMount.Connection.Builder saved() {
         return SavedMount.Connection.newBuilder().setFd(fd).setPoint(point.toString()).setDevice(device)
-                .setFusermount(fusermount == null ? "" : fusermount);
+                .setFusermount(fusermount == null ? "" : fusermount).setWatchdogPid(watchdog.pidForSuccessor());
     }
 
     /// The connection's descriptor; closed by its owner when nobody reads or writes it any more.
@@ -208,8 +209,13 @@ final class FuseMount {
                 point, Libc.reason(-abortFile));
     }
 
-    void stopWatchdog() {
-        watchdog.close();
+    /// See [MountWatchdog#guardGateways].
+    Consumer<List<Integer>> guardGateways() throws IOException {
+        return watchdog.guardGateways(fd);
+    }
+
+    void leaveWatchdogToSuccessor() {
+        watchdog.leaveToSuccessor();
     }
 
     /// As [Libc.Stat] has it; 0 when the mount is not there.
@@ -309,7 +315,7 @@ final class FuseMount {
 
     /// The connection has ended.
     synchronized void closeAbortFile() {
-        stopWatchdog();
+        watchdog.close();
         if (abortFile >= 0) Libc.close(abortFile);
         abortFile = -Libc.EBADF;
     }

@@ -30,6 +30,7 @@ import java.lang.foreign.Arena;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
@@ -211,6 +212,7 @@ public final class FuseSession {
     }
 
     private void serve() throws IOException {
+        if (calls.settings.isGateway()) calls.gateways.publishTo(mount.guardGateways());
         mount.startWatchdog();
         readers.start(readersLeft.get());
         if (cpuLatency != null) cpuLatency.start();
@@ -236,18 +238,21 @@ public final class FuseSession {
         session.listen(settings);
         pause.resume(saved, cancelled);
         session.serve();
+        session.calls.gateways.discover();
+        MountWatchdog.dismiss(saved.getConnection().getWatchdogPid());
         session.ended.thenAccept(onEnd);
         return session;
     }
 
     /// For a paused session, which sends no notice. execve(2) ends the main thread, and the watchdog would take that for a death.
     public void leaveToSuccessor() {
-        mount.stopWatchdog();
+        mount.leaveWatchdogToSuccessor();
     }
 
     /// Takes away a saved mount that nobody will serve.
     public static void abandon(SavedMount.Connection saved) {
         var mount = FuseMount.inherit(saved);
+        MountWatchdog.trigger(saved.getWatchdogPid());
         // First: unmounting may send requests.
         Libc.close(saved.getFd());
         mount.abort();
@@ -271,6 +276,12 @@ public final class FuseSession {
 
     public Durability durability() {
         return calls.durability;
+    }
+
+    /// The names of the SMB, NFS and S3 servers that can write to the mount although it lacks the option `gateway`.
+    public List<String> unprotectedGateways() {
+        var programs = calls.gateways.unprotected();
+        return programs.isEmpty() || isReadOnly() ? List.of() : programs;
     }
 
     /// What programs have stored through mappings and lost within the last day.
@@ -345,6 +356,7 @@ public final class FuseSession {
             unmount();
         } catch (IOException e) {
             log.warn("processes that still use {} get errors from now on ({})", mount.point(), e.getMessage());
+            calls.gateways.fenceForGood("the mount is taken away");
             mount.abort();
             if (!isDone(disconnected, DETACHED_WITHIN)) return false;
         }
@@ -416,7 +428,10 @@ public final class FuseSession {
             // After `umount -f` or a request timeout the readers see the same errno as after an unmount.
             if (end == End.UNMOUNTED && mount.isLeftDead()) end = End.ABORTED;
             // Unless the mount itself has gone, whoever uses it would wait for ever.
-            if (end != End.UNMOUNTED) mount.abort();
+            if (end != End.UNMOUNTED) {
+                calls.gateways.fenceForGood("the mount's connection has ended");
+                mount.abort();
+            }
             calls.interruptAll();
             boolean all = (rings == null || rings.awaitEnded(DRAIN_MAX)) && calls.awaitAnswered(DRAIN_MAX);
             // While somebody may still answer, the descriptor must not become another file's.

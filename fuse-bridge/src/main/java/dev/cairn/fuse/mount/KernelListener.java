@@ -36,11 +36,16 @@ public abstract class KernelListener implements MountListener {
     public final void lost(Loss loss) {
         if (kernel == null) return;
         // First: dropping pages writes back what a mapping has stored under a lock that is lost.
-        calls.losses.record(loss);
+        calls.recordLoss(loss);
         // Only a shared volume keeps track of the kernel's names: see docs/design/names.md.
         boolean lostNames = loss.items().stream().anyMatch(key -> key.zone() == Keys.ZONE_FS && key.type() == Keys.ENTRY);
         if (lostNames && !calls.settings.cache().shared()) calls.kernelCache.dropAllNames();
         kernel.lost();
+    }
+
+    @Override
+    public final void failing(String why) {
+        if (calls != null) calls.gateways.fenceForGood(why);
     }
 
     @Override

@@ -27,6 +27,8 @@ public enum MountFlag {
     NORECALL(0),
     /// Cairn's own too: Samba finds the offline attribute in the xattr `user.DOSATTRIB`.
     DOS_OFFLINE(0),
+    /// Cairn's own too: all that an SMB, NFS or S3 server needs. See docs/design/gateways.md.
+    GATEWAY(0),
     /// Cairn's own too: the bind mounts of the node's earlier mounts stay dead.
     NOREBIND(0);
 

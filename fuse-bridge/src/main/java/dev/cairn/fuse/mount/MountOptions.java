@@ -36,7 +36,7 @@ public record MountOptions(String source, boolean allowOther, boolean readOnly, 
 
     /// Whether a change can have been made and still fail, since it did not become durable.
     boolean changesMayFailLate() {
-        return flags.contains(MountFlag.DIRSYNC) || flags.contains(MountFlag.SYNC);
+        return flags.contains(MountFlag.DIRSYNC) || flags.contains(MountFlag.SYNC) || flags.contains(MountFlag.GATEWAY);
     }
 
     /// For mount(2).

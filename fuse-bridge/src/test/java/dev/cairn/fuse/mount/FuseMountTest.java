@@ -178,6 +178,26 @@ class FuseMountTest {
     }
 
     @Test
+    void a_mount_for_gateways_commits_names_attributes_and_closes_but_no_writes() throws Exception {
+        restart(MountFlag.GATEWAY);
+        changeNames();
+        var moved = at.resolve("moved");
+        try (var channel = FileChannel.open(moved, StandardOpenOption.WRITE)) {
+            int before = volume.commits.get();
+            channel.write(ByteBuffer.wrap(new byte[10]));
+            Files.readAllBytes(moved);
+            assertThat(volume.commits).hasValue(before);
+            // An NFS server keeps files open, and still promises that their attributes are durable.
+            isDurable(() -> channel.truncate(5));
+            isDurable(() -> Files.setPosixFilePermissions(moved, PosixFilePermissions.fromString("r--------")));
+            isDurable(() -> Files.setLastModifiedTime(moved, FileTime.fromMillis(77)));
+            isDurable(() -> Files.setAttribute(moved, "user:name", new byte[10]));
+            channel.write(ByteBuffer.wrap(new byte[10]));
+            isDurable(channel::close);
+        }
+    }
+
+    @Test
     void names_or_everything_is_durable_at_once_where_it_is_mounted_so() throws Exception {
         Files.createFile(at.resolve("before"));
         assertThat(volume.commits).hasValue(0);

@@ -199,6 +199,9 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         public Mount {
             absolute(dir, "mounts.dir");
             flags = Set.copyOf(flags);
+            // The requests in a ring fail with the node, before the gateways can be killed.
+            if (flags.contains(MountFlag.GATEWAY) && transport == Transport.IO_URING)
+                throw new IllegalArgumentException("option gateway does not work with transport io-uring; take transport dev-fuse");
         }
 
         public Mount(Path dir, boolean readOnly, boolean allowOther) {

@@ -228,6 +228,12 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         if (status.slowDownPercent() > 0) {
             found.add(new Condition(Name.MERGE_BEHIND, status.slowDownPercent() + " % of allocating operations are delayed"));
         }
+        var gateways = mount.session.unprotectedGateways();
+        if (!gateways.isEmpty()) {
+            found.add(new Condition(Name.GATEWAY_UNSAFE,
+                    "%s lacks the option gateway, so a crash can undo what the clients of %s have saved"
+                            .formatted(mount.dir(), String.join(" and ", gateways))));
+        }
         mount.failedWriteBack().ifPresent(latest ->
                 found.add(new Condition(Name.WRITE_BACK_FAILED, Redaction.withDetails(latest.text(), latest.path()))));
         mount.scrubber.trouble().ifPresent(what -> found.add(new Condition(Name.DATA_DAMAGED, what)));

@@ -55,6 +55,8 @@ public record Condition(Name name, String what, String action, List<ConditionSub
                 + "'cairn up --rescue --state STATE DIR', and let them join with a token of 'cairn invite DIR'"),
         /// This node's slot was removed or replaced.
         SLOT_REMOVED(Severity.WARNING, "the mount keeps working; the next start ends this warning, and takes no quorum_slot_nr"),
+        /// Samba, NFS-Ganesha or versitygw serves a mount that lacks the option `gateway`.
+        GATEWAY_UNSAFE(Severity.WARNING, "run 'cairn restart -o gateway DIR' on that machine; the gateway's clients only pause"),
         /// Each fsync fails.
         COMMIT_FAILED(Severity.CRITICAL, "changes are not becoming durable: look at the log for the device or server error"),
         /// A reader or a scrub has found damage that remains.

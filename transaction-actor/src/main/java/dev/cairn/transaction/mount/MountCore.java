@@ -355,6 +355,7 @@ public final class MountCore {
     private void fail(String why) {
         if (failure != null) return;
         log.error("mount {} stops working: {}", "%016x".formatted(settings.rid()), why);
+        settings.listener().failing(why);
         for (var operation : close(why)) operation.failed(Errno.EIO);
         settings.listener().failed(why);
     }

@@ -72,4 +72,7 @@ public interface MountListener {
 
     /// A mount of another machine has died: the files without a name that nobody uses any more are to be deleted.
     void reapOrphans();
+
+    /// Comes before [#failed], and before any call has got its error.
+    default void failing(String why) {}
 }

@@ -15,7 +15,9 @@ final class StatfsCommand extends VolumeCommand.AtDir {
 
     @Override
     public void run() {
-        var volume = statVolume(mount());
+        // The seq costs a commit of every mount.
+        boolean withoutSeq = field.name != null && !field.name.equals("committed_seq");
+        var volume = ask(mount(), request -> request.getStatVolumeBuilder().setWithoutSeq(withoutSeq)).getStatVolume();
         var values = new JsonObject();
         values.addProperty("fsid", "%016x".formatted(volume.getFsid()));
         values.addProperty("rid", "%016x".formatted(volume.getRid()));
@@ -24,6 +26,7 @@ final class StatfsCommand extends VolumeCommand.AtDir {
         values.addProperty("total_data_blocks", volume.getSpace().getData().getTotal());
         values.addProperty("reserved_meta_blocks", volume.getSpace().getMetadata().getReserved());
         values.addProperty("format", Formats.ofField(volume.getFormat()));
+        values.addProperty("gateway", volume.getGateway());
         field.print(this, values, json);
     }
 }

@@ -23,7 +23,7 @@ final class MountArguments {
     /// The options that say the opposite of a flag.
     private static final Map<String, MountFlag> WITHOUT_FLAG = Map.of("suid", MountFlag.NOSUID, "dev", MountFlag.NODEV, "exec", MountFlag.NOEXEC,
             "symfollow", MountFlag.NOSYMFOLLOW, "atime", MountFlag.NOATIME, "relatime", MountFlag.NOATIME, "diratime", MountFlag.NODIRATIME,
-            "async", MountFlag.SYNC, "rebind", MountFlag.NOREBIND);
+            "async", MountFlag.SYNC, "rebind", MountFlag.NOREBIND, "nogateway", MountFlag.GATEWAY);
     /// What mount(8) and fstab say to themselves and pass on; and what changes nothing here: times are never only in memory
     /// for longer than what they belong to (lazytime), the kernel's cache answers most reads and tells nobody (strictatime), nobody
     /// is told a version (iversion), and locks are advisory, as in every Linux since 5.15 (mand).
@@ -150,6 +150,7 @@ final class MountArguments {
         for (var setting : Setting.values())
             if (!setting.options.isEmpty()) text.append(row(setting.options, setting.help));
         return text + row("norecall", "reading offline contents fails with ENODATA instead of recalling them; 'cairn stage' still recalls")
+                + row("gateway, nogateway", "for SMB, NFS and S3 servers: what they acknowledge survives a crash; includes dos_offline")
                 + row("dos_offline", "Samba shows offline files with the offline attribute")
                 + row("norebind, rebind", "whether bind mounts, as in containers, stay dead when the node is back; default: rebind")
                 + row("dirsync, sync", "changes of names and xattrs, or all changes, are durable before the call returns")

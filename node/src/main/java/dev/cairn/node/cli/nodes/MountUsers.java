@@ -4,7 +4,6 @@ import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.cli.CommandFailure;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.stream.Stream;
 
 /// Who keeps a mount busy, as far as this user may see: processes whose directory or open files lie below it. Looks only
 /// at names in /proc, never at the mount itself.
@@ -24,11 +23,6 @@ final class MountUsers {
 
     private static List<String> of(Path mount) {
         return ProcFiles.entries(Path.of("/proc")).filter(entry -> entry.getFileName().toString().matches("[0-9]+"))
-                .filter(process -> uses(process, mount)).map(ProcFiles::describe).toList();
-    }
-
-    private static boolean uses(Path process, Path mount) {
-        return Stream.concat(Stream.of("cwd", "root", "exe").map(process::resolve), ProcFiles.entries(process.resolve("fd")))
-                .flatMap(link -> ProcFiles.link(link).stream()).anyMatch(target -> target.startsWith(mount));
+                .filter(process -> ProcFiles.uses(process, mount)).map(ProcFiles::describe).toList();
     }
 }

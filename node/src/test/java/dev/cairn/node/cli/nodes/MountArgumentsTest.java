@@ -67,7 +67,7 @@ class MountArgumentsTest {
     void what_fstab_says_to_mount_is_passed_over_and_flags_of_mount_count() {
         assertThat(parse("defaults,_netdev,nofail,noauto,user=me,nousers,noowner,nogroup,uhelper=a,helper=b,x-systemd.automount,comment=a,rw,suid,relatime,metadev_path=/m").mounts().getFirst().flags()).isEmpty();
         assertThat(parse("async,diratime,norelatime,strictatime,nostrictatime,lazytime,nolazytime,noiversion,nomand,silent,symfollow,metadev_path=/m").mounts().getFirst().flags()).isEmpty();
-        assertThat(parse("nosuid,noatime,nodiratime,noexec,nosymfollow,nodev,dirsync,sync,norecall,dos_offline,norebind,metadev_path=/m").mounts().getFirst().flags()).containsExactlyInAnyOrder(MountFlag.values());
+        assertThat(parse("nosuid,noatime,nodiratime,noexec,nosymfollow,nodev,dirsync,sync,norecall,dos_offline,gateway,norebind,metadev_path=/m").mounts().getFirst().flags()).containsExactlyInAnyOrder(MountFlag.values());
         refused("metadev_path=/m,suid,nosuid", "contradict");
         refused("metadev_path=/m,sync,async", "contradict");
         refused("metadev_path=/m,noatime=1", "takes no value");
