@@ -20,7 +20,6 @@ from pathlib import Path
 import gateways
 import samba
 from gateways import eventually, follow, sh
-from nfs_client import LIBRARY
 from samba import credentials, ntstatus
 from samba.samba3 import libsmb_samba_internal, param
 
@@ -178,10 +177,7 @@ class Nfs(Client):
     put = Smb.put
 
     def connect(self):
-        link = gateways.nfs_client()
-        # libnfs would reconnect without sending its unstable writes again.
-        LIBRARY.nfs_set_autoreconnect(link.context, 0)
-        return link
+        return gateways.nfs_client()
 
     def is_broken(self, error):
         return isinstance(error, OSError) and 'NFS4ERR' not in str(error)

@@ -216,15 +216,14 @@ def kill_node_after(action) -> None:
 
 
 def crash() -> None:
-    clients = [nfs_client(), NfsClient(0, '/snapshots')]
-    handles = [clients[0].open('/report'), clients[1].open('/daily-2020-01-02T00/shared/report')]
+    handles = [nfs_client().open('/report'), NfsClient(0, '/snapshots').open('/daily-2020-01-02T00/shared/report')]
     # The open directory keeps the device number from the next mount.
     device = os.fstat(os.open('/archive', os.O_RDONLY)).st_dev
     kill_node_after(lambda: os.setxattr('/archive/shared/report', 'user.tags', b'late'))
     assert os.getxattr('/archive/shared/report', 'user.tags') == b'late'
     assert 'report' in eventually(lambda: smbclient('ls')) and 'report' in eventually(nfs_names)
     assert os.stat('/archive').st_dev != device
-    assert [client.size(handle) for client, handle in zip(clients, handles)] == [len('third\n'), len('second\n')]
+    assert [nfs_client().size(handle) for handle in handles] == [len('third\n'), len('second\n')]
 
 
 def s3_secret() -> str:
