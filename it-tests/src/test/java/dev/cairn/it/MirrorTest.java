@@ -164,9 +164,11 @@ class MirrorTest {
 
         sites.shell("echo x >target/copy/photos/7");
         Scratch.refused(tryPull(), "somebody has changed", "photos/7");
+        assertThat(sites.cairn("mirror", "status", "--json", mirror).out()).contains("\"obstacle\"");
         Scratch.refused(sites.cairn("mirror", "promote", mirror), "somebody has changed", "--snapshot");
         assertThat(sites.overSsh("mirror", "verify", mirror).code()).isEqualTo(2);
         assertThat(pull("--resync").getContentBytes()).isEqualTo(2);
+        assertThat(sites.cairn("mirror", "status", "--json", mirror).out()).doesNotContain("\"obstacle\"");
 
         kill(PullObserver.Step.PATCHING, 0);
         sites.shell("rm target/copy/photos/8");

@@ -1,13 +1,19 @@
 package dev.cairn.maintenance.scrub;
 
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.ScrubReport;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Removal;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /// When a volume scrubs itself, and when a scrub is overdue. No clock; times are seconds since 1970.
 ///
@@ -42,6 +48,19 @@ public record ScrubSchedule(int everyDays, long finishedSeconds, ScrubReport own
                 && nodes.stream().filter(NodeSummary::hasIdle)
                         .min(Comparator.comparing(NodeSummary::getReadOnly).thenComparing(NodeSummary::getNode))
                         .filter(first -> first.getNode().equals(self)).isPresent();
+    }
+
+    /// The nodes whose findings this one takes over; empty if another node does so. A machine with disks keeps its findings while it is
+    /// down, because its disks are a problem already.
+    ///
+    /// @param nodes the summaries of the nodes that have run lately
+    public static Optional<Predicate<String>> goneNodes(String self, List<NodeSummary> nodes, CopiesReport copies) {
+        var present = Stream.concat(nodes.stream().map(NodeSummary::getNode), copies.getDevicesList().stream()
+                .map(CopiesReport.Device::getDevice).filter(device -> Removal.of(device) == Removal.NONE).map(VolumeDevice::getNodeId))
+                .collect(Collectors.toSet());
+        return nodes.stream().filter(node -> node.hasIdle() && !node.getReadOnly())
+                .min(Comparator.comparing((NodeSummary node) -> !node.hasSlot()).thenComparing(NodeSummary::getNode))
+                .filter(first -> first.getNode().equals(self)).map(_ -> node -> !present.contains(node));
     }
 
     /// Whether this node resumes its failed scrub now, because nobody may be there to do it.

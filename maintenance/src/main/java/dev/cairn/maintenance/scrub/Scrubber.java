@@ -8,10 +8,12 @@ import dev.cairn.linux.FileNames;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.DiskScrub;
+import dev.cairn.proto.ScrubFindings;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubReport.State;
 import dev.cairn.proto.ScrubReportOrBuilder;
+import dev.cairn.proto.ScrubSummary;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.replication.io.Urgency;
@@ -44,6 +46,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletionStage;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -83,6 +86,7 @@ public final class Scrubber implements AutoCloseable {
     private final ScrubView mount;
     private final Repair repair;
     private final UnwrittenExtents unwritten;
+    private final FindingsHandover handover;
     private final Path stateFile;
     private final Counter repaired;
     private final Worker repairer = new Worker("damage", TIDY_EVERY, this::work);
@@ -106,6 +110,7 @@ public final class Scrubber implements AutoCloseable {
     private boolean reviewing;
     private long devicesIn = Long.MAX_VALUE;
     private long unlisted;
+    private long inherited;
     private long scheduledSinceSeconds;
 
     private Scrubber(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters, String node,
@@ -118,6 +123,8 @@ public final class Scrubber implements AutoCloseable {
         saved = load(stateFile);
         saved.getDamageList().forEach(one -> damage.put(Place.of(one), one));
         unlisted = saved.getDamageUnlisted();
+        inherited = saved.getDamageInherited();
+        handover = new FindingsHandover(mount, node, this, saved.equals(ScrubReport.getDefaultInstance()));
         scheduledSinceSeconds = saved.getScheduledSinceSec();
         sweeps = new Sweeps(mount);
         around = new DiskPass.Surroundings(node, mount, sweeps, links, new RateLimit(System.nanoTime()), tender::wake);
@@ -179,7 +186,37 @@ public final class Scrubber implements AutoCloseable {
 
     public synchronized ScrubReport status() {
         return pass.status().addAllDamage(damage.values()).setDamageUnlisted(unlisted).addAllVerifications(verifications.states())
-                .setScheduledSinceSec(scheduledSinceSeconds).build();
+                .setScheduledSinceSec(scheduledSinceSeconds).setDamageInherited(inherited).build();
+    }
+
+    /// @param isGone tells the nodes whose findings this one takes over; empty while that is another node's job
+    public void inheritFrom(Optional<Predicate<String>> isGone) {
+        handover.isGone = isGone.orElse(null);
+    }
+
+    /// The last complete scrub of this node, or of one whose findings it has taken over.
+    public ScrubSummary recordedScrub() {
+        return handover.lastScrub;
+    }
+
+    /// Examines the blocks again, because their files may have been restored since. A scrub has to find the other places.
+    void adopt(ScrubFindings findings) {
+        long places = findings.getOtherPlaces();
+        for (var block : findings.getBlocksList()) {
+            try {
+                examined(new Suspect(block.getIno(), block.getOffset()), repair.examine(block.getIno(), block.getOffset()));
+            } catch (Errno.Failure _) {
+                mount.requireWorking();
+                places++;
+            }
+        }
+        if (places > 0) {
+            start(0, true);
+            synchronized (this) {
+                inherited += places;
+            }
+        }
+        save();
     }
 
     /// Whether the scrub has finished and has skipped nothing.
@@ -292,6 +329,7 @@ public final class Scrubber implements AutoCloseable {
         } finally {
             endReview();
         }
+        handover.step();
     }
 
     private synchronized void endReview() {
@@ -300,7 +338,10 @@ public final class Scrubber implements AutoCloseable {
 
     private void tendPasses() {
         mount.chunks().takeBadBlocks().forEach(this::suspect);
-        if (tend()) save();
+        if (tend()) {
+            save();
+            repairer.wake();
+        }
     }
 
     /// Returns whether the scrub's state has changed, or a verification has begun.
@@ -318,6 +359,7 @@ public final class Scrubber implements AutoCloseable {
         var before = status();
         verifications.tend(devices, unrepaired(before) > 0);
         if (!reviewing) pass.tend(devices, client.status().space());
+        if (inherited > 0 && isComplete(pass.status())) inherited = 0;
         return pass.status().getState() != before.getState()
                 || !versions(verifications.states()).equals(versions(before.getVerificationsList()));
     }

@@ -56,7 +56,7 @@ import org.slf4j.LoggerFactory;
 ///     /scrub?do=start|status|stop[&rate=BYTES][&restart=true],
 ///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade, /invite?seconds=N, /disks[?add=PATH],
 ///     /copies?do=list[&usage=true], /copies?do=set[&data=N|K+M][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
-///     /copies?do=set[&metadata_on=auto|any|NR,...][&reserve=DISKS], /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
+///     /copies?do=set[&metadata_on=auto|any|NR,...][&reserve=DISKS][&warn_full=PERCENT], /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
 ///     /copies?do=cancel&device=NR,..., /copies?do=try-set&..., /copies?do=try-replace&device=NR,...&node=NODE&bytes=BYTES[&force=true],
 ///     /copies?do=try-size[&node=NODE&bytes=BYTES,...][&cancel=NR,...],
 ///     /copies?do=try-add&path=PATH, /secret[?without=NODE,...][&dry_run=true], /restart[?force=true][&heap=SIZE], /clear-smart, /notify-test,
@@ -307,6 +307,7 @@ public final class AdminHttp implements AutoCloseable {
                 Optional.ofNullable(query.get("reserve")).map(Integer::valueOf)
                         .ifPresent(disks -> policy.setReservedDisks(disks).setReserveDeclined(disks == 0));
                 Optional.ofNullable(query.get("scrub_days")).map(Integer::valueOf).ifPresent(policy::setScrubEveryDays);
+                Optional.ofNullable(query.get("warn_full")).map(CopyOrders::percent).ifPresent(policy::setWarnFullPercent);
                 bytes(query, "rate").ifPresent(policy::setRepairBytesPerSecond);
                 Optional.ofNullable(query.get("priority")).map(CopyOrders::isRepairFirst).ifPresent(policy::setRepairFirst);
                 Optional.ofNullable(query.get("metadata_on")).ifPresent(where -> CopyOrders.placeMetadata(policy, where));

@@ -63,6 +63,13 @@ public record CopyOrders(LocalVolume volume, Function<CopiesReport, ClusterCopie
         }
     }
 
+    static int percent(String text) {
+        if (!text.matches("100|[0-9]{1,2}")) {
+            throw new IllegalArgumentException(text + " is no percentage: want a number from 0 to 100");
+        }
+        return Integer.parseInt(text);
+    }
+
     static boolean isRepairFirst(String priority) {
         if (!priority.matches("programs|repair")) {
             throw new IllegalArgumentException("want priority=programs or repair");

@@ -28,11 +28,11 @@ public final class ClusterConditions {
                     Name.CONVERSION_STALLED, Name.DATA_UNREADABLE, Name.RESERVE_MISSING, Name.REBUILD_ROOM_LOW);
     /// Every node has these from the server or the volume, and puts its own paths into the commands.
     private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.COPY_DAMAGED, Name.NO_AGENT,
-            Name.TIER_POINT_OVERDUE, Name.MIRROR_BEHIND, Name.MIRROR_UNCOMPARED,
+            Name.TIER_POINT_OVERDUE, Name.MIRROR_BEHIND, Name.MIRROR_UNCOMPARED, Name.MIRROR_BROKEN,
             Name.TIER_BEHIND, Name.TIER_UNPROTECTED, Name.TIER_MISSING, Name.VERIFY_OVERDUE, Name.LOCKS_EXPIRING, Name.HISTORY_EXPIRY);
     /// These concern the volume too, but only some nodes report them, such as the one that has the server.
     private static final Set<Name> ABOUT_VOLUME = EnumSet.of(Name.DATA_LOW, Name.METADATA_LOW, Name.LIMIT_EXCEEDED, Name.SNAPSHOT_MISSED,
-            Name.NUMBERS_LOW, Name.SCRUB_OVERDUE, Name.JOURNAL_UNPROTECTED);
+            Name.NUMBERS_LOW, Name.SCRUB_OVERDUE, Name.JOURNAL_UNPROTECTED, Name.NEARLY_FULL, Name.NODE_SILENT);
 
     private ClusterConditions() {}
 

@@ -32,7 +32,13 @@ public final class CommittedMirrors {
                         .filter(note -> MirrorRules.isRecord(new String(note.name(), UTF_8)))
                         .map(note -> parse(Xattrs.committedValue(items, root, note.name()))))
                 .filter(record -> !MirrorPhases.isPromoted(record))
-                .map(record -> MirrorRules.summary(record, nowSeconds)).toList();
+                .map(record -> summary(items, record, nowSeconds)).toList();
+    }
+
+    private static MirrorSummary summary(Items items, MirrorRecord record, long nowSeconds) {
+        var summary = MirrorRules.summary(record, nowSeconds);
+        return !MirrorRules.isTarget(record) || Listing.inode(items, record.getDir()).filter(dir -> dir.nlink > 0).isPresent() ? summary
+                : summary.toBuilder().setDirectoryDeleted(true).setObstacle("its directory has been deleted").build();
     }
 
     private static MirrorRecord parse(byte[] value) {
@@ -47,7 +53,9 @@ public final class CommittedMirrors {
         var behind = mirrors.stream().filter(MirrorRules::isBehind).map(CommittedMirrors::behind);
         var uncompared = mirrors.stream().filter(MirrorSummary::getUncompared).map(mirror ->
                 condition(Name.MIRROR_UNCOMPARED, mirror, Cause.UNKNOWN, "may have wrong bytes from the pulls of version 0.7"));
-        return Stream.concat(behind, uncompared).toList();
+        var broken = mirrors.stream().filter(MirrorSummary::hasObstacle).map(mirror -> condition(Name.MIRROR_BROKEN, mirror,
+                mirror.getDirectoryDeleted() ? Cause.DELETED : Cause.REFUSED, "gets no more changes: " + mirror.getObstacle()));
+        return Stream.of(broken, behind, uncompared).flatMap(some -> some).toList();
     }
 
     private static Condition behind(MirrorSummary mirror) {

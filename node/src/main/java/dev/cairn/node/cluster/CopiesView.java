@@ -83,6 +83,7 @@ public sealed class CopiesView permits PairView {
             copies.setDataCopiesAfter(report.getDataCopiesAfter());
         }
         addForm(copies);
+        copies.setWarnFullPercent(SpaceTrend.warnPercent(report.getPolicy()));
         copies.setPriority(policy.getRepairFirst() ? "repair" : "programs");
         // Damaged blocks wait for an operator, and may keep a verification from ending.
         if (report.hasEstimate() && !damaged) {

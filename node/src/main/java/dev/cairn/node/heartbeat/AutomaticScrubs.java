@@ -29,6 +29,9 @@ final class AutomaticScrubs {
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(15);
     /// By then a node that has started has heard of the others' scrubs.
     private static final Duration INFORMED_AFTER = Duration.ofMinutes(1);
+    private static final Duration HEARD_WITHIN = Duration.ofSeconds(10);
+    /// A node that restarts keeps its findings.
+    private static final Duration GONE_AFTER = Duration.ofSeconds(30);
 
     private final LocalVolume volume;
     private final NodeSummaries summaries;
@@ -61,6 +64,9 @@ final class AutomaticScrubs {
     /// @param copies empty when the server has not answered lately
     void look(Optional<CopiesReport> copies, Scrubber scrubber) {
         var nodes = summaries.all().stream().filter(NodeSummaries::isCurrent).toList();
+        var lately = summaries.all().stream().filter(node -> node.getAgeMillis() < GONE_AFTER.toMillis()).toList();
+        scrubber.inheritFrom(copies.filter(_ -> System.nanoTime() - startedNanos > HEARD_WITHIN.toNanos())
+                .flatMap(report -> ScrubSchedule.goneNodes(summaries.nodeId(), lately, report)));
         copies.ifPresent(report -> {
             scrubber.follow(report);
             scrubIfRebuilt(report, scrubber);

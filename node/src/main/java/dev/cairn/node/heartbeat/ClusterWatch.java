@@ -72,6 +72,7 @@ public final class ClusterWatch implements AutoCloseable {
     private record Heard(MountsSeen seen, long atNanos) {}
 
     public final Departure departure;
+    public final TrendWatch trends;
     private final LocalVolume volume;
     private final VolumeHealth health;
     private final Supplier<NodeStatus> status;
@@ -118,6 +119,7 @@ public final class ClusterWatch implements AutoCloseable {
         scrubs = new AutomaticScrubs(volume, summaries, lastScrub);
         usage = new DiskUsage(() -> volume.question().copies(true, SLOW_ANSWER_WITHIN));
         tiers = new TierWatch(volume);
+        trends = new TrendWatch(health, () -> copies.map(Copies::report).orElse(CopiesReport.getDefaultInstance()));
         disks = new DiskReports(volume.devices());
     }
 
@@ -126,6 +128,7 @@ public final class ClusterWatch implements AutoCloseable {
         // The programs of a restarting node pause until this node has answered.
         summaries.onCommitRequest(heartbeat::wake);
         scheduler.start();
+        trends.start();
         refresher.startAfter(REFRESH_INTERVAL);
     }
 
@@ -346,14 +349,17 @@ public final class ClusterWatch implements AutoCloseable {
             summary.setSlot(own.getSlot()).addAllSlots(health.slots());
         }
         departure.addTo(summary);
+        summary.addAllAcknowledgedSilences(trends.silentNodes.acknowledged());
         additions.accept(summary);
         copies.ifPresent(last -> summary.putAllDisks(disks.own(last.report)));
         long nowSeconds = Instant.now().getEpochSecond();
         volume.mounted().ifPresent(mount -> {
             summary.addAllWaits(waits(mount.status()));
             mount.describeUse(summary);
+            var recorded = mount.scrubber.recordedScrub();
             var scrub = mount.scrubber.status();
             lastScrub.consider(summaries.nodeId(), scrub, nowSeconds);
+            lastScrub.consider(recorded, nowSeconds);
             if (scrub.getState() != ScrubReport.State.NEVER_RUN && !Scrubber.isComplete(scrub)) {
                 summary.setScrub(LastScrub.summary(summaries.nodeId(), scrub));
             }
@@ -378,6 +384,7 @@ public final class ClusterWatch implements AutoCloseable {
         scheduler.close();
         refresher.close();
         tiers.close();
+        trends.close();
         synchronized (this) {
             guarded(() -> summaries.publish(summary(status.get().report()).setStopped(true).clearConditions()));
             closed = true;

@@ -15,6 +15,7 @@ import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
+import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
@@ -37,6 +38,7 @@ import java.util.stream.Stream;
 
 /// Looks at the slots, the server, the mount and the devices of an open volume for `status`. It changes nothing.
 public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
+    private static final int DAMAGED_FILES_MAX = 10;
     private static final int NUMBERS_LOW_PERCENT = 75;
     /// The server's set, the journal's last snapshot of it, and the events since.
     private static final int HEAP_BYTES_PER_EXTENT = 10;
@@ -236,7 +238,20 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         }
         mount.failedWriteBack().ifPresent(latest ->
                 found.add(new Condition(Name.WRITE_BACK_FAILED, Redaction.withDetails(latest.text(), latest.path()))));
-        mount.scrubber.trouble().ifPresent(what -> found.add(new Condition(Name.DATA_DAMAGED, what)));
+        var scrub = mount.scrubber.status();
+        mount.scrubber.trouble().ifPresent(what -> found.add(new Condition(Name.DATA_DAMAGED, what).about(damagedFiles(scrub))));
+        if (scrub.getDamageInherited() > 0) {
+            found.add(new Condition(Name.DAMAGE_UNLISTED,
+                    "damaged places that only a lost state directory had listed: " + scrub.getDamageInherited()));
+        }
+    }
+
+    /// A scrub that finds hundreds of files must not send a message for each.
+    private static List<Subject> damagedFiles(ScrubReport scrub) {
+        var files = scrub.getDamageList().stream().filter(one -> one.getRepairedFrom().isEmpty())
+                .map(one -> one.getIno() == 0 ? Subject.WHOLE : Subject.Kind.INODE.named(one.getIno())).distinct().toList();
+        return files.size() <= DAMAGED_FILES_MAX ? files
+                : Stream.concat(files.stream().limit(DAMAGED_FILES_MAX), Stream.of(Subject.UNKNOWN)).toList();
     }
 
     private static List<Condition> ofArchive(List<AgentReport> agents, Duration longestWait) {

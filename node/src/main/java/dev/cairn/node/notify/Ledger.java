@@ -87,6 +87,10 @@ final class Ledger {
             for (var transition : transitions) {
                 next = transition.applyTo(next);
             }
+            if (next.isEmpty() && present.contains(name)) {
+                // The condition has passed to another subject, which will be news or gone within the hold.
+                continue;
+            }
             var news = transitions.stream().filter(one -> isNews(one, seen)).toList();
             if (!news.isEmpty() || (reminds && !known.isEmpty() && present.contains(name))) {
                 var kind = news.isEmpty() ? Kind.REMINDER : news.stream().anyMatch(FaultTracker.Transition::isBadNews) ? Kind.PROBLEM

@@ -158,6 +158,20 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         /// Data space is used up.
         DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, add a disk with "
                 + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
+        /// The volume is 90% full, or will be full within 14 days at the recent rate.
+        NEARLY_FULL(Severity.WARNING, "'cairn usage -h -p DIR' shows who has the space, and 'cairn copies --warn-full 95 DIR' warns later. "
+                + "Delete files or snapshots, add a disk with 'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
+        /// A lost state directory had the list of some damage, and no scrub has read the volume since.
+        DAMAGE_UNLISTED(Severity.WARNING, "wait for the scrub that has begun, which lists the damage again; "
+                + "'cairn scrub status DIR' shows how far it is"),
+        /// A node that has the option `notify`, but neither a slot nor disks, has died or is cut off.
+        NODE_SILENT(Severity.WARNING, "start that node, or repair its network; if its machine is gone for good, "
+                + "'cairn acknowledge --state STATE' ends this warning"),
+        /// Programs have lost file locks within the last hour.
+        LOCKS_LOST(Severity.WARNING, "restart the programs that had them, which get EIO; the node's log lists the inodes"),
+        /// Five commits of the last five minutes have taken over 5 s.
+        COMMIT_SLOW(Severity.WARNING, "each fsync waits as long: 'cairn device list DIR' shows the latency of each disk; "
+                + "also look at the network, and at what else uses the disks"),
         /// The scheduled scrub is 15 days late.
         SCRUB_OVERDUE(Severity.WARNING, "bring back devices that are out, and run 'cairn scrub start DIR'; "
                 + "'cairn scrub schedule --days 90 DIR' allows more time"),
@@ -191,6 +205,8 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         /// A mirror's last complete pull is older than its `--warn-after`, or lies in the future. Source and target both raise it.
         MIRROR_BEHIND(Severity.WARNING, "check the mirror's timer, and see 'cairn mirror status DIR' at both sites. The source holds a "
                 + "snapshot for it meanwhile; 'cairn mirror forget NAME DIR' ends a mirror that is gone for good"),
+        /// A mirror's directory is deleted, or its last pull has met an obstacle that only an operator can remove. The target raises it.
+        MIRROR_BROKEN(Severity.WARNING, "'cairn mirror status DIR' says what to do; the next complete pull ends this warning"),
         /// Version 0.7 has pulled into a mirror, and could miss writes. Later pulls have not yet compared all files with the source's.
         MIRROR_UNCOMPARED(Severity.WARNING, "let the pulls go on, which compare and repair the files; 'cairn mirror status DIR' shows "
                 + "how far they are"),

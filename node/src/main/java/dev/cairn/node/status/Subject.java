@@ -53,6 +53,10 @@ public record Subject(Kind kind, String name, String node, Cause cause) {
         REPAIRING("repair needs no help"),
         NO_ROOM("repair lacks room"),
         TOO_FEW_DISKS("repair lacks disks"),
+        GROWING("below the limit, but growing fast"),
+        ABOVE_LIMIT("above the limit"),
+        DELETED("the directory is deleted"),
+        REFUSED("pulls fail"),
         LATE("no recent pull"),
         WRONG_CLOCK("a clock is or was wrong"),
         UNREADABLE_FILES("the source cannot read some files");
@@ -70,7 +74,7 @@ public record Subject(Kind kind, String name, String node, Cause cause) {
 
         /// Whether a change to this cause is good news.
         public boolean isRelief() {
-            return this == REPAIRING;
+            return this == REPAIRING || this == GROWING;
         }
     }
 
@@ -93,7 +97,8 @@ public record Subject(Kind kind, String name, String node, Cause cause) {
 
     /// Such as "device 3". It is empty for a subject without a name.
     public static String label(ConditionSubject subject) {
-        return subject.getName().isEmpty() ? "" : subject.getKind() + " " + subject.getName();
+        return subject.getName().isEmpty() ? ""
+                : Kind.SPACE.matches(subject) ? subject.getName() : subject.getKind() + " " + subject.getName();
     }
 
     /// Such as "devices 0, 1, 2 on a, device 7 on b".

@@ -19,6 +19,7 @@ public final class NodeSummaries {
     private static final Duration STALE_AFTER = Duration.ofSeconds(5);
     /// The last node of each slot is kept for longer, so that a slot that is down has a name.
     private static final Duration FORGOTTEN_AFTER = Duration.ofHours(1);
+    private static final Duration AWAITED_FOR = Duration.ofDays(30);
     private static final Duration AGE_MAX = Duration.ofDays(3650);
     private static final int NODES_MAX = 4096;
 
@@ -44,6 +45,11 @@ public final class NodeSummaries {
         return !summary.getStopped() && summary.getAgeMillis() <= STALE_AFTER.toMillis();
     }
 
+    /// Whether the operator wants to hear of this node's silence, of which no slot or disk would tell.
+    public static boolean isAwaited(NodeSummary summary) {
+        return summary.hasNotifier() && !summary.hasSlot() && summary.getDisksCount() == 0 && !summary.getStopped();
+    }
+
     public String nodeId() {
         return nodeId;
     }
@@ -62,7 +68,7 @@ public final class NodeSummaries {
     }
 
     private boolean isForgotten(Entry entry, long now) {
-        return now - entry.madeNanos > FORGOTTEN_AFTER.toNanos() && !isLastOfSlot(entry);
+        return now - entry.madeNanos > (isAwaited(entry.summary) ? AWAITED_FOR : FORGOTTEN_AFTER).toNanos() && !isLastOfSlot(entry);
     }
 
     private boolean isLastOfSlot(Entry entry) {

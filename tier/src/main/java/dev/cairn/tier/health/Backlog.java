@@ -77,7 +77,7 @@ public final class Backlog {
             findBusyInPoint(view, point.build());
         }
         return TierStanding.newBuilder().setLagSeconds(nowSeconds - Math.min(due, nowSeconds)).setLagLimitSeconds(limit)
-                .setFromTimer(Terms.isFromTimer(terms))
+                .setFromTimer(Terms.isFromTimer(terms)).setKeepFreePercent(terms.getKeepFreePercent())
                 .setUnprotectedFiles(busy.values().stream()
                         .filter(line -> nowSeconds - line.getDueSec() > limit && !isInRecentPoint(line.getChange())).count())
                 .setPointSec(pointSeconds).setPointOverdue(terms.getPointEverySec() != 0 && !isRecent)

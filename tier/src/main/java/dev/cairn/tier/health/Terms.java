@@ -19,6 +19,7 @@ public final class Terms {
     private static final Duration TIMER_LAG_LIMIT = Duration.ofHours(36);
     /// Two runs so far apart show a timer. Nodes of version 0.5 want the runs of more than a week.
     private static final Duration RUNS_APART = Duration.ofHours(12);
+    private static final int KEEP_FREE_PERCENT = 10;
     private static final int RUNS_MAX = 16;
     /// An agent that runs for a shorter time, perhaps to stage files, has not replaced the timer.
     private static final Duration TIMER_FORGOTTEN_AFTER = Duration.ofDays(2);
@@ -59,6 +60,7 @@ public final class Terms {
         var every = policy.verify().every();
         return TierTerms.newBuilder().setCopyAfterSec(policy.copy().after().toSeconds())
                 .setMaxDelaySec(policy.copy().maxDelay().toSeconds()).setWarnAfterSec(policy.copy().warnAfter().toSeconds())
+                .setKeepFreePercent(policy.release().keepFreePercent())
                 .setVerifyEverySec(every == null ? 0 : every.toSeconds())
                 .setPointEverySec(policy.makesPoints() ? policy.pointEvery().toSeconds() : 0)
                 .setLockKeepSec(policy.history().locks() ? policy.history().lockedKeep().toSeconds() : 0);
@@ -73,7 +75,7 @@ public final class Terms {
                 terms.addSingleRunsSec(0);
             }
         }
-        return terms.build();
+        return (terms.hasKeepFreePercent() ? terms : terms.setKeepFreePercent(KEEP_FREE_PERCENT)).build();
     }
 
     static boolean isFromTimer(TierTerms terms) {

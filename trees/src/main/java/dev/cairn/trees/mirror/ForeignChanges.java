@@ -61,7 +61,7 @@ final class ForeignChanges {
     void requireNoneBesidePlan(String remedy) throws IOException {
         var change = besidePlan();
         if (change != null && target.record().getListsAll()) {
-            throw new IOException("somebody has added %s to the mirror during a pull: move that away, and repeat the command"
+            throw new PullObstacle("somebody has added %s to the mirror during a pull: move that away, and repeat the command"
                     .formatted(change));
         }
         refuse(change, remedy);
@@ -69,7 +69,7 @@ final class ForeignChanges {
 
     private void refuse(@Nullable String change, String remedy) throws IOException {
         if (change != null) {
-            throw new IOException("somebody has changed the mirror: %s. 'cairn snapshot diff %s DIR' lists all changes; %s"
+            throw new PullObstacle("somebody has changed the mirror: %s. 'cairn snapshot diff %s DIR' lists all changes; %s"
                     .formatted(change, target.record().getHeld().getLocalSnapshot(), remedy));
         }
     }

@@ -112,7 +112,7 @@ final class FrameReader implements Closeable {
         }
         FrameRules.check(frame);
         if (frame.hasFailure()) {
-            throw new IOException("at the source, " + FrameRules.printable(frame.getFailure()));
+            throw new PullObstacle("at the source, " + FrameRules.printable(frame.getFailure()));
         }
         return frame;
     }

@@ -117,7 +117,7 @@ public final class MirrorPhases {
     static MirrorRecord endPlan(MirrorRecord record, int snapshotNr) {
         require(hasPlan(record), record);
         return MirrorRules.hold(record.toBuilder(), record.getPending().toBuilder().setLocalNr(snapshotNr).build())
-                .setPhase(Phase.IDLE).clearPending().clearPlanFailed().build();
+                .setPhase(Phase.IDLE).clearPending().clearPlanFailed().clearObstacle().build();
     }
 
     /// @param restored the moment that has to be restored first, or null if the directory has the held one

@@ -5,6 +5,7 @@ import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.MirrorRecordOrBuilder;
 import dev.cairn.proto.MirrorSummary;
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.text.Redaction;
 import dev.cairn.transaction.SnapshotKind;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -145,6 +146,9 @@ public final class MirrorRules {
             if (!record.getHeld().getComparison().getProblem().isEmpty()) {
                 summary.setComparisonProblem(record.getHeld().getComparison().getProblem());
             }
+        }
+        if (!record.getObstacle().isEmpty()) {
+            summary.setObstacle(Redaction.withDetails("its last pull has failed", record.getObstacle()));
         }
         return summary.build();
     }

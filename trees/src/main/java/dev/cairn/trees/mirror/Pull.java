@@ -98,8 +98,14 @@ public final class Pull {
     }
 
     /// Keeps the cause for `status`.
-    public void recordFailure(String why) throws IOException {
-        Files.write(target.staging.failure(), why.getBytes(UTF_8));
+    public void recordFailure(IOException failure, String why) throws IOException {
+        try {
+            Files.write(target.staging.failure(), why.getBytes(UTF_8));
+        } finally {
+            if (namesThisMirror()) {
+                PullObstacle.record(target, failure, why);
+            }
+        }
     }
 
     /// A command with a mistyped directory brings another mirror's counts of snapshots.
@@ -120,7 +126,7 @@ public final class Pull {
                 }
             }
             case INCREMENTAL -> foreign.requireNoneWhileIdle(RESYNC);
-            case REFUSE_PROMOTING -> throw new IOException("a promotion of this mirror has begun: finish it with 'cairn mirror promote %s'."
+            case REFUSE_PROMOTING -> throw new PullObstacle("a promotion of this mirror has begun: finish it with 'cairn mirror promote %s'."
                     .formatted(target.shellWord("")) + " Otherwise " + RESYNC);
             case REFUSE_PROMOTED -> throw new IOException("this mirror has been promoted: disable its timer. Otherwise " + RESYNC);
             case FINISH_PLAN, REPAIR, RESYNC -> { }

@@ -29,19 +29,19 @@ public record SourceAddress(String host, Path dir) {
         var hello = in.expect(MirrorFrame.BodyCase.HELLO).getHello();
         var record = target.record();
         if (hello.getProtocol() != FrameRules.PROTOCOL) {
-            throw new IOException("the source speaks protocol %d, and this command %d: upgrade the older side"
+            throw new PullObstacle("the source speaks protocol %d, and this command %d: upgrade the older side"
                     .formatted(hello.getProtocol(), FrameRules.PROTOCOL));
         }
         var served = TreePaths.text(hello.getServed());
         if (!served.equals(FileNames.text(dir))) {
-            throw new IOException("the key's forced command serves %s, and not %s: name that directory, or use another key"
+            throw new PullObstacle("the key's forced command serves %s, and not %s: name that directory, or use another key"
                     .formatted(FrameRules.printable(served), dir));
         }
         if (hello.getFsid() == target.volume.fsid()) {
             throw new IOException("the source and the mirror are on the same volume: use a directory of another volume");
         }
         if (!acceptsAnother && (hello.getFsid() != record.getSourceFsid() || !hello.getPath().equals(record.getPath()))) {
-            throw new IOException("%s is another %s than the mirror's source, which was %s on volume %016x: check the address. Otherwise "
+            throw new PullObstacle("%s is another %s than the mirror's source, which was %s on volume %016x: check the address. Otherwise "
                     .formatted(this, hello.getFsid() == record.getSourceFsid() ? "directory" : "volume", record.getSource(),
                             record.getSourceFsid()) + "a pull with --resync replaces the mirror's files with its files");
         }

@@ -92,7 +92,7 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
                     if (isNew && target.discardIfUnrecorded()) {
                         Files.delete(path.live());
                     } else {
-                        pull.recordFailure(advice().complete(Reason.of(e)));
+                        pull.recordFailure(e, advice().complete(Reason.of(e)));
                     }
                 } catch (IOException unrecorded) {
                     e.addSuppressed(unrecorded);

@@ -15,6 +15,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "acknowledge",
         description = {"Ends the conditions node-crashed and crash-loop of a node on this machine.", "",
+            "On a machine with a slot, it also ends node-silent for the nodes that are silent now.",
             "The node's log keeps each crash. See docs/operations/crashes.md."})
 @NullMarked
 final class AcknowledgeCommand extends StateCommand {
@@ -40,11 +41,14 @@ final class AcknowledgeCommand extends StateCommand {
         var others = cluster.getConditionsList().stream().filter(found -> found.getName().equals(Name.NODE_CRASHED.text()))
                 .flatMap(found -> found.getNodesList().stream()).filter(name -> !name.equals(cluster.getNode())).distinct().toList();
         var done = before.has(Name.NODE_CRASHED) ? "the node's crashes so far are acknowledged" : "this node has no crash to acknowledge";
+        if (before.has(Name.NODE_SILENT)) {
+            done += "; the silent nodes are no longer expected back";
+        }
         if (others.isEmpty()) {
             return done;
         }
         var rest = "%s; node-crashed remains until you run this command on %s".formatted(done, String.join(" and on ", others));
-        if (!before.has(Name.NODE_CRASHED)) {
+        if (!before.has(Name.NODE_CRASHED) && !before.has(Name.NODE_SILENT)) {
             throw new CommandFailure(rest);
         }
         return rest;

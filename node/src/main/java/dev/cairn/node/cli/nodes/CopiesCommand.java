@@ -55,6 +55,10 @@ final class CopiesCommand extends Cairn.Subcommand {
             description = "Keep room to rebuild so many dead disks. The size in df shrinks by that. 0 keeps none, without a warning.")
     Integer reservedDisks;
 
+    @Option(names = "--warn-full", paramLabel = "PERCENT",
+            description = "Raise nearly-full when so much of the space is used. 100 turns that warning off. Default: 90.")
+    Integer warnFullPercent;
+
     @Option(names = "--force", description = "Ask for more copies or a reserve even if they do not fit. Such copies leave no free space.")
     boolean force;
 
@@ -150,10 +154,14 @@ final class CopiesCommand extends Cairn.Subcommand {
         if (priority != null && !priority.matches("programs|repair")) {
             throw usage("--priority is %s: want programs or repair".formatted(priority));
         }
+        if (warnFullPercent != null && warnFullPercent > 100) {
+            throw usage("--warn-full is %d: want at most 100".formatted(warnFullPercent));
+        }
         var code = Optional.ofNullable(data).map(form -> parsed(() -> Code.parse(form), why -> "--data is %s: %s".formatted(form, why)));
         var settings = code.map(form -> "&data=" + form.toString().replace("+", "%2B")).orElse("")
                 + setting("--metadata", "metadata", metadata) + setting("--reserve", "reserve", reservedDisks)
                 + (metadataOn == null ? "" : "&metadata_on=" + metadataOn) + (priority == null ? "" : "&priority=" + priority)
+                + setting("--warn-full", "warn_full", warnFullPercent)
                 + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate.bytesPerSecond());
         var dir = environment().absolute(dirArgument);
         var node = NodeClient.mountedAt(environment(), dir);
@@ -167,6 +175,9 @@ final class CopiesCommand extends Cairn.Subcommand {
             }
             if (priority != null && tried.filter(answer -> !answer.getPriority().isEmpty()).isEmpty()) {
                 throw new CommandFailure("the node's version lacks --priority; run 'cairn restart DIR' on each machine first");
+            }
+            if (warnFullPercent != null && tried.filter(answer -> answer.getWarnFullPercent() > 0).isEmpty()) {
+                throw new CommandFailure("the node's version lacks --warn-full; run 'cairn restart DIR' on each machine first");
             }
             tried.filter(_ -> !json).ifPresent(answer -> announce(answer, dir));
             if (dryRun.stops(this)) {
@@ -195,6 +206,9 @@ final class CopiesCommand extends Cairn.Subcommand {
         }
         if (copies.getOwnDisks() && !copies.getPriority().isEmpty()) {
             print("%-10s %s first on a busy disk", "priority", copies.getPriority().equals("repair") ? "repair comes" : "programs come");
+        }
+        if (copies.getWarnFullPercent() > 0) {
+            print("%-10s %s", "warn-full", copies.getWarnFullPercent() == 100 ? "never" : "at " + copies.getWarnFullPercent() + "%");
         }
         BiConsumer<String, String> line = (topic, text) -> {
             if (!topic.equals("copies")) {

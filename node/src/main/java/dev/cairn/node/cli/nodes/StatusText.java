@@ -253,7 +253,8 @@ final class StatusText {
     private String mirror(MirrorSummary mirror) {
         var age = mirror.getMomentSec() == 0 ? "no pull is complete yet" : mirror.getMomentInFuture() ? "its age is unknown"
                 : "its last complete pull began " + ago(mirror.getMomentSec());
-        var state = MirrorRules.isBehind(mirror) ? "BEHIND" : mirror.getMomentSec() == 0 ? "new" : "current";
+        var state = mirror.hasObstacle() ? "BROKEN"
+                : MirrorRules.isBehind(mirror) ? "BEHIND" : mirror.getMomentSec() == 0 ? "new" : "current";
         return "%s, %s this volume, %s; %s".formatted(mirror.getName(), mirror.getRole().equals("source") ? "of" : "on",
                 cluster.getServerAnswers() ? state : "state unknown", age);
     }
