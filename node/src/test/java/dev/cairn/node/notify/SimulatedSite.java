@@ -108,10 +108,10 @@ final class SimulatedSite {
             }
             device = out.getOrDefault(disk, device);
             report.addDevicesBuilder().setDevice(device).setPlacedBytes(12 * TIB)
-                    .setSecondsToRebuild((int) Math.max(0, device.getOutSinceUnixSeconds() + REBUILD_AFTER_SEC - nowSec));
+                    .setSecondsToRebuild(Math.max(0, device.getOutSinceUnixSeconds() + REBUILD_AFTER_SEC - nowSec));
         }
         int copies = (int) Math.max(1, 3 - out.keySet().stream().map(SimulatedSite::machineOf).distinct().count());
-        report.setUnderprotectedBytes(out.size() * 8 * TIB).setLacksRoom(lacksRoom).setFewestDisks(copies).setFewestMachines(copies);
+        report.setUnderprotectedBytes(out.size() * 8L * TIB).setLacksRoom(lacksRoom).setFewestDisks(copies).setFewestMachines(copies);
         return Optional.of(report.build()).filter(_ -> !isServerStalled);
     }
 

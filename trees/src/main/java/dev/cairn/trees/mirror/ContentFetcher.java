@@ -74,7 +74,8 @@ final class ContentFetcher {
     /// Returns the files that the source could not read, and fails if there are more than `tolerated`.
     List<UnreadableFile> unreadable(int tolerated) throws IOException {
         if (unreadableFiles > tolerated) {
-            throw new PullObstacle("the source cannot read %s%s: mend or delete that there. --skip-unreadable leaves out up to %d such files"
+            throw new PullObstacle(
+                    "the source cannot read %s%s: mend or delete that there. --skip-unreadable leaves out up to %d such files"
                     .formatted(firstUnreadable, unreadableFiles == 1 ? "" : " and " + (unreadableFiles - 1) + " more",
                             MirrorRules.SKIPPED_MAX));
         }

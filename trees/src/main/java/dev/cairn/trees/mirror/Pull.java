@@ -126,7 +126,8 @@ public final class Pull {
                 }
             }
             case INCREMENTAL -> foreign.requireNoneWhileIdle(RESYNC);
-            case REFUSE_PROMOTING -> throw new PullObstacle("a promotion of this mirror has begun: finish it with 'cairn mirror promote %s'."
+            case REFUSE_PROMOTING -> throw new PullObstacle(
+                    "a promotion of this mirror has begun: finish it with 'cairn mirror promote %s'."
                     .formatted(target.shellWord("")) + " Otherwise " + RESYNC);
             case REFUSE_PROMOTED -> throw new IOException("this mirror has been promoted: disable its timer. Otherwise " + RESYNC);
             case FINISH_PLAN, REPAIR, RESYNC -> { }
