@@ -432,10 +432,17 @@ public sealed class CopiesView permits PairView {
         var what = Subject.sentence(List.copyOf(devices.keySet()),
                 one -> List.of(one.getCause(), devices.get(one).getDevice().getWhyOut(), devices.get(one).getPlacedBytes() == 0),
                 one -> whyOut(devices.get(one), Cause.of(one)));
-        boolean recovered = subjects.stream().anyMatch(one -> one.cause() == Cause.LEFT_BEHIND);
-        return new Condition(Name.DEVICE_OUT, "out: " + what, !recovered ? Name.DEVICE_OUT.action
-                : "the volume was recovered without that machine, so do not start its node as it was: let it join with a token of "
-                        + "'cairn invite DIR'; if the disk is dead, run 'cairn device remove NR DIR'").about(subjects);
+        return new Condition(Name.DEVICE_OUT, "out: " + what, remedy(subjects.stream().map(Subject::cause).toList())).about(subjects);
+    }
+
+    private static String remedy(List<Cause> causes) {
+        if (causes.contains(Cause.LEFT_BEHIND)) {
+            return "the volume was recovered without that machine, so do not start its node as it was: let it join with a token of "
+                    + "'cairn invite DIR'; if the disk is dead, run 'cairn device remove NR DIR'";
+        }
+        return !causes.stream().allMatch(Cause.FAILED::equals) ? Name.DEVICE_OUT.action
+                : "on its machine, look at the kernel's log, the disk's cable and the network; if the disk is dead, "
+                        + "'cairn device replace NR PATH DIR' or 'cairn device remove NR DIR'";
     }
 
     private String whyOut(CopiesReport.Device found, Cause cause) {

@@ -1,5 +1,6 @@
 package dev.cairn.node.heartbeat;
 
+import dev.cairn.block.Formats;
 import dev.cairn.node.cluster.MountTrend;
 import dev.cairn.node.cluster.SilentNodes;
 import dev.cairn.node.cluster.SpaceTrend;
@@ -80,7 +81,8 @@ public final class TrendWatch implements AutoCloseable {
         synchronized (space) {
             var filling = space.observe(report.getSpace(), copies.get(),
                     tiers.stream().flatMap(one -> one.getTiersList().stream()).toList(), Instant.now().getEpochSecond());
-            return isFull || tiers.isEmpty() ? found : Stream.concat(found.stream(), filling.stream()).toList();
+            boolean knowsLimit = copies.get().getDevicesCount() > 0 || health.volume().devices().label().format() < Formats.V4;
+            return isFull || tiers.isEmpty() || !knowsLimit ? found : Stream.concat(found.stream(), filling.stream()).toList();
         }
     }
 

@@ -108,7 +108,8 @@ final class NotificationText {
                         .filter(name -> changes.stream().noneMatch(one -> one.kind() != Kind.RESOLVED && one.name().equals(name)))
                         .toList());
             }
-            var news = Subject.list(Faults.subjects(change.faults(FaultTracker.Transition::isBadNews)));
+            var news = Subject.list(Faults.subjects(change.faults(one -> one.isBadNews() || change.kind() == Kind.IMPROVED)));
+            news = news.isEmpty() ? Subject.explain(Faults.subjects(change.faults(one -> one.step() == Step.CHANGED))) : news;
             boolean isShown = !news.isEmpty() && news.length() <= HEADLINE_SUBJECTS_CHARS_MAX && !Faults.isCrash(change.name());
             parts.computeIfAbsent(word(change.kind()), _ -> new ArrayList<>()).add(change.name() + (isShown ? " (" + news + ")" : ""));
         }

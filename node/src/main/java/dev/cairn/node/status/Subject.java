@@ -48,7 +48,7 @@ public record Subject(Kind kind, String name, String node, Cause cause) {
         /// Also for a condition that has only one cause.
         UNKNOWN(""),
         MACHINE_DOWN("the machine is down"),
-        FAILED("failed while the machine ran"),
+        FAILED("failed"),
         LEFT_BEHIND("the volume was recovered without the machine"),
         REPAIRING("repair needs no help"),
         NO_ROOM("repair lacks room"),
