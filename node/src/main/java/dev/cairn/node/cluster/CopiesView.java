@@ -450,6 +450,6 @@ public sealed class CopiesView permits PairView {
                 : found.getSecondsToRebuild() == 0 ? "its copies are rebuilt where that is possible"
                 : "its rebuild begins in " + Ages.text(Duration.ofSeconds(found.getSecondsToRebuild()));
         return "for %s, %sbecause %s; %s".formatted(Ages.text(Duration.ofSeconds(secondsOut(found.getDevice()))),
-                cause == Cause.FAILED ? "although its node runs; it went out " : "", found.getDevice().getWhyOut(), rebuild);
+                cause == Cause.FAILED ? "although its node runs now; it went out " : "", found.getDevice().getWhyOut(), rebuild);
     }
 }

@@ -159,8 +159,8 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, add a disk with "
                 + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
         /// The volume is 90% full, or will be full within 14 days at the recent rate.
-        NEARLY_FULL(Severity.WARNING, "'cairn usage -h -p DIR' shows who has the space, and 'cairn copies --warn-full 95 DIR' warns later. "
-                + "Delete files or snapshots, add a disk with 'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
+        NEARLY_FULL(Severity.WARNING, "raise the limit with 'cairn copies --warn-full 95 DIR', or make room: "
+                + "delete something, add a disk with 'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
         /// A lost state directory had the list of some damage, and no scrub has read the volume since.
         DAMAGE_UNLISTED(Severity.WARNING, "wait for the scrub that has begun, which lists the damage again; "
                 + "'cairn scrub status DIR' shows how far it is"),
