@@ -16,7 +16,7 @@ record Chromium(String node, int width, int height) {
     /// The document after its scripts have run.
     String document() throws IOException {
         var page = run("--dump-dom");
-        return page.substring(page.indexOf("<body"), page.indexOf("<script>"));
+        return page.substring(page.indexOf("<body"), page.indexOf("<script"));
     }
 
     void screenshot(Path picture) throws IOException {
@@ -24,15 +24,21 @@ record Chromium(String node, int width, int height) {
         run("--screenshot=" + picture);
     }
 
+    List<String> command(Path profile, String... more) {
+        var command = new ArrayList<>(List.of("chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
+                "--disable-background-networking", "--disable-component-update", "--disable-sync", "--user-data-dir=" + profile,
+                "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*", "--window-size=" + width + "," + height));
+        if (ThisUser.isRoot()) {
+            command.add("--no-sandbox");
+        }
+        command.addAll(List.of(more));
+        return command;
+    }
+
     private String run(String what) throws IOException {
         var profile = Files.createTempDirectory("cairn-chromium-");
         try {
-            var command = new ArrayList<>(List.of("chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
-                    "--disable-background-networking", "--disable-component-update", "--disable-sync", "--user-data-dir=" + profile,
-                    "--window-size=" + width + "," + height, "--virtual-time-budget=3000", what, "http://" + node + "/"));
-            if (ThisUser.isRoot()) {
-                command.add(1, "--no-sandbox");
-            }
+            var command = command(profile, "--virtual-time-budget=3000", what, "http://" + node + "/");
             return TestVolume.run(Duration.ofMinutes(3), Map.of(), command.toArray(String[]::new)).orFail().out();
         } finally {
             TestVolume.deleteTree(profile);

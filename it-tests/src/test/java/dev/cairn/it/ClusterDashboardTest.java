@@ -72,7 +72,7 @@ class ClusterDashboardTest {
                 });
             }
             var browser = new Chromium(nodes[1], 1200, 1500);
-            assertThat(browser.document()).contains("GiB free", "Last known, ").containsPattern("id=\"devices\"><tr")
+            assertThat(browser.document()).contains("GiB free", "Last known, ").contains("disk unknown", "was in")
                     .doesNotContain("Survives");
             browser.screenshot(Path.of("target", "page-without-server.png").toAbsolutePath());
             b.kill();
@@ -90,8 +90,8 @@ class ClusterDashboardTest {
         });
         for (int width : new int[] {1200, 390}) {
             assertThat(new Chromium(page, width, 900).document()).containsOnlyOnce("class=\"condition ")
-                    .containsSubsequence(start, "Consequences", "device-out", "Recent events", "stopped reporting", "id=\"devices\"",
-                            "/disk</div>", "id=\"term-placed\"");
+                    .containsSubsequence(start, "Consequences", "device-out", "machine fault", "disk out", "/disk</span>",
+                            "Recent events", "stopped reporting", "id=\"term-placed\"");
         }
     }
 

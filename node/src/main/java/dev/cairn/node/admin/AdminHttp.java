@@ -5,6 +5,7 @@ import com.google.protobuf.MessageOrBuilder;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import dev.cairn.maintenance.scrub.Scrubber;
+import dev.cairn.node.cluster.MachineRows;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.status.NodeStatus;
@@ -46,7 +47,7 @@ import org.slf4j.LoggerFactory;
 
 /// What a node shows to monitoring, and what it takes orders by.
 ///
-///     GET  /          a page that draws the last hour, for people
+///     GET  /          a page that draws the last hour, for people; its scripts are below /page/
 ///     GET  /metrics   Prometheus' text format
 ///     GET  /status    [?events=true][&files_in_use=true] everything that the node knows about itself, as JSON (`NodeReport` in admin.proto)
 ///     GET  /health    the same; 503 instead of 200 while something critical is wrong
@@ -183,6 +184,7 @@ public final class AdminHttp implements AutoCloseable {
                 }
                 case "/history" -> json(200, node.history().since(millis(query(exchange), "since")));
                 case "/" -> page(exchange);
+                case String script when script.matches("/page/[a-z]+\\.js") -> resource(script, "text/javascript");
                 default -> order == null ? refusal(404, "there is no " + path) : refusal(405, "want POST");
             };
             case "POST" -> order == null ? refusal(404, "there is no " + path)
@@ -194,7 +196,10 @@ public final class AdminHttp implements AutoCloseable {
     private NodeReport fullStatus(Map<String, String> query) {
         var held = flag(query, "files_in_use") ? activity.filesInUse() : CompletableFuture.completedFuture(Optional.<FilesInUse>empty());
         var report = node.report().toBuilder().addAllEvents(flag(query, "events") ? node.events() : List.of());
-        if (report.hasCluster()) held.join().ifPresent(report.getClusterBuilder()::setFilesInUse);
+        if (report.hasCluster()) {
+            var cluster = report.getClusterBuilder().addAllMachines(MachineRows.of(report.getCluster()));
+            held.join().ifPresent(cluster::setFilesInUse);
+        }
         return report.build();
     }
 
@@ -397,12 +402,17 @@ public final class AdminHttp implements AutoCloseable {
         }
     }
 
-    // It holds everything that it needs, and may load nothing from anywhere else: what a node says is nobody else's business.
+    // It may load nothing from anywhere else: what a node says is nobody else's business.
     private static Answer page(HttpExchange exchange) throws IOException {
         exchange.getResponseHeaders().set("Content-Security-Policy",
-                "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; img-src data:");
-        try (var page = AdminHttp.class.getResourceAsStream("/dev/cairn/node/page.html")) {
-            return new Answer(200, "text/html; charset=utf-8", new String(page.readAllBytes(), StandardCharsets.UTF_8));
+                "default-src 'none'; style-src 'unsafe-inline'; script-src 'self' 'unsafe-inline'; connect-src 'self'; img-src data:");
+        return resource("/page.html", "text/html");
+    }
+
+    private static Answer resource(String path, String type) throws IOException {
+        try (var file = AdminHttp.class.getResourceAsStream("/dev/cairn/node" + path)) {
+            return file == null ? refusal(404, "there is no " + path)
+                    : new Answer(200, type + "; charset=utf-8", new String(file.readAllBytes(), StandardCharsets.UTF_8));
         }
     }
 

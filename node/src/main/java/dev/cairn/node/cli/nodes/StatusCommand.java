@@ -33,11 +33,18 @@ final class StatusCommand extends StateCommand.Printing {
     @Option(names = "--events", description = "List all recent events. Without it, only a terminal gets the last few.")
     boolean allEvents;
 
+    @Option(names = "--all", description = "List each device, mount and key, also on a terminal. A pipe gets them anyway.")
+    boolean all;
+
+    @Option(names = "--brief", description = "Print a line for each machine instead, as a terminal gets it for a larger cluster.")
+    boolean brief;
+
     @Parameters(paramLabel = "DIR", arity = "0..1", description = "The mount point, instead of --state.")
     Path dir;
 
     @Override
     public void run() throws IOException {
+        if (all && brief) throw usage("want --all or --brief, not both");
         chooseNodeAt(dir);
         var running = stateOption == null ? RunningNodes.of(environment().variables()).list() : List.<StateDirectory>of();
         var nodes = running.isEmpty() ? stoppedNodes() : Stream.concat(running.stream(), killedNodes()).distinct().toList();
@@ -75,13 +82,18 @@ final class StatusCommand extends StateCommand.Printing {
             var status = new NodeClient(running).statusWithEvents();
             if (check && status.report().getHealth().equals("ok") && status.report().getCluster().getHealth().matches("ok|")) return;
             if (json) json(allEvents ? status.report() : status.report().toBuilder().clearEvents().build());
-            else StatusText.of(status.report(), eventsShown(), Instant.now()).stream().map(adviceFor(state)::complete).forEach(line -> print("%s", line));
+            else lines(status.report()).stream().map(adviceFor(state)::complete).forEach(line -> print("%s", line));
             failIf(check || !status.healthy() || status.has(Condition.Name.STARTING));
         } catch (IOException e) {
             problem(state, new Condition(Condition.Name.NOT_ANSWERING,
                     "the node with pid " + running.pid() + " does not answer at " + running.http() + " (" + e.getMessage() + ")",
                     state.isRestarting() ? NodeProcess.DURING_RESTART : Condition.Name.NOT_ANSWERING.action), Cairn.FAILED);
         }
+    }
+
+    private List<String> lines(NodeReport report) {
+        return brief || (!all && Progress.personWatches() && StatusText.isLong(report))
+                ? StatusText.brief(report, eventsShown(), Instant.now()) : StatusText.of(report, eventsShown(), Instant.now());
     }
 
     private int eventsShown() {

@@ -3,11 +3,13 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.block.Formats;
 import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.cluster.ClusterView;
+import dev.cairn.node.cluster.MachineRows;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.node.status.ReturningText;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterDevice;
+import dev.cairn.proto.ClusterMachine;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.ClusterSlot;
@@ -24,37 +26,70 @@ import dev.cairn.trees.mirror.MirrorRules;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.function.Consumer;
+import java.util.function.ToIntFunction;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /// The lines of `cairn status` for one node.
 final class StatusText {
     /// A slot that works is often a few entries behind.
     private static final long BEHIND_SHOWN_MIN = 100;
     private static final int NAMES_MAX = 4;
+    /// Of devices, mounts and keys together. A person can read so many lines.
+    private static final int DETAILS_MAX = 12;
+    private static final Map<String, String> SIGNS = Map.of("in", ".", "ailing", "!", "removing", "-", "out", "X", "unknown", "?");
 
     private final NodeReport status;
     private final ClusterReport cluster;
     private final Instant now;
+    private final boolean brief;
     private final List<String> lines = new ArrayList<>();
 
-    private StatusText(NodeReport status, Instant now) {
+    private StatusText(NodeReport status, boolean brief, Instant now) {
+        this.brief = brief;
         this.status = status;
         this.now = now;
         cluster = status.hasCluster() ? status.getCluster() : withoutSummaries(status);
     }
 
+    /// Whether a person is better served by [#brief].
+    static boolean isLong(NodeReport status) {
+        var cluster = status.getCluster();
+        return cluster.getCopies().getDevicesCount() + cluster.getMountsCount() + cluster.getClientsCount() > DETAILS_MAX;
+    }
+
+    /// With a line for each device, mount and key, on which scripts rely.
+    ///
     /// @param eventsShown see [EventText]
     static List<String> of(NodeReport status, int eventsShown, Instant now) {
-        var text = new StatusText(status, now);
+        return lines(new StatusText(status, false, now), eventsShown);
+    }
+
+    /// With a line for each member, and details only of what is wrong.
+    static List<String> brief(NodeReport status, int eventsShown, Instant now) {
+        return lines(new StatusText(status, true, now), eventsShown);
+    }
+
+    private static List<String> lines(StatusText text, int eventsShown) {
+        var status = text.status;
         text.addNode();
         if (text.cluster.hasCopies()) {
             CopiesText.summary(text.cluster.getCopies(), text::add);
+        }
+        if (text.brief) {
+            text.addMachines();
+        } else {
             text.cluster.getCopies().getDevicesList().forEach(device -> text.add("device", device(device)));
         }
         text.addSlots();
         text.addMounts();
-        text.cluster.getClientsList().forEach(client -> text.add("client", ClientCommand.line(client)));
+        text.addSome("client", text.cluster.getClientsList().stream()
+                .filter(key -> !text.brief || key.getPaced() || key.getSuspendedSeconds() > 0).map(ClientCommand::line).toList());
         text.addSpace();
         text.addFilesInUse();
         if (status.hasCluster()) {
@@ -64,7 +99,7 @@ final class StatusText {
             text.cluster.getMirrorsList().forEach(mirror -> text.add("mirror", text.mirror(mirror)));
         }
         text.add("metrics", "http://%s/metrics".formatted(status.getHttp()));
-        text.lines.addAll(EventText.of(status.getEventsList(), eventsShown, now));
+        text.lines.addAll(EventText.of(status.getEventsList(), eventsShown, text.now));
         text.addProblems();
         return text.lines;
     }
@@ -84,6 +119,46 @@ final class StatusText {
         lines.add("%-10s %s".formatted(topic, text));
     }
 
+    private void addSome(String topic, List<String> texts) {
+        addSome(texts, text -> add(topic, text));
+    }
+
+    /// The brief form has only the first few.
+    private <T> void addSome(List<T> all, Consumer<T> adder) {
+        int shown = brief && all.size() > NAMES_MAX + 1 ? NAMES_MAX : all.size();
+        all.subList(0, shown).forEach(adder);
+        if (shown < all.size()) {
+            add("", "and %d more of this kind; --all lists them".formatted(all.size() - shown));
+        }
+    }
+
+    private void addMachines() {
+        var rows = MachineRows.of(cluster);
+        var members = rows.stream().filter(ClusterMachine::getMember).toList();
+        ToIntFunction<ToIntFunction<ClusterMachine>> widest = width -> members.stream().mapToInt(width).reduce(1, Math::max);
+        var format = "%%-%ds  %%-%ds  %%-%ds  %%s".formatted(widest.applyAsInt(row -> row.getNode().length()),
+                widest.applyAsInt(row -> row.getState().length()), widest.applyAsInt(ClusterMachine::getDisksCount));
+        for (var row : members) {
+            var signs = row.getDisksList().stream().map(disk -> SIGNS.get(disk.getMark())).collect(Collectors.joining());
+            add("machine", format.formatted(row.getNode(), row.getState(), signs, String.join("; ", row.getNotesList())).stripTrailing());
+        }
+        var marks = tally(members.stream().flatMap(row -> row.getDisksList().stream())
+                .map(disk -> "%s (%s)".formatted(disk.getMark(), SIGNS.get(disk.getMark()))));
+        add("disks", (marks.isEmpty() ? "unknown" : marks) + "; --all lists each device, mount and key");
+        // Whoever pulls a disk needs its serial number.
+        var faulty = members.stream().filter(row -> !row.getState().matches("down|stopped")).flatMap(row -> row.getDisksList().stream())
+                .filter(disk -> !disk.getMark().equals("in")).map(ClusterMachine.Disk::getNr).toList();
+        addSome("device", cluster.getCopies().getDevicesList().stream().filter(device -> faulty.contains(device.getNr()))
+                .map(StatusText::device).toList());
+        var clients = tally(rows.stream().filter(row -> !row.getMember()).map(ClusterMachine::getState));
+        add("clients", (clients.isEmpty() ? "none" : clients) + "; " + count(cluster.getClientsCount(), "read-only key"));
+    }
+
+    private static String tally(Stream<String> words) {
+        return words.collect(Collectors.groupingBy(word -> word, LinkedHashMap::new, Collectors.counting())).entrySet().stream()
+                .map(same -> same.getValue() + " " + same.getKey()).collect(Collectors.joining(", "));
+    }
+
     private void addNode() {
         add("health", status.getHealth());
         if (status.hasCluster() && (cluster.getNodesCount() > 1 || cluster.getSlotsCount() > 1)) {
@@ -95,8 +170,9 @@ final class StatusText {
         add("node", "pid %d, version %s, up %s"
                 .formatted(status.getPid(), status.getVersion(), Ages.text(Duration.ofSeconds(status.getUptimeSeconds()))));
         add("volume", "%s, state in %s".formatted(status.getFsid().isEmpty() ? "not open yet" : status.getFsid(), status.getState()));
-        cluster.getNodesList().stream().filter(node -> !node.getVersion().isEmpty() && !node.getVersion().equals(status.getVersion()))
-                .forEach(node -> add("version", node.getVersion() + " on " + node.getNode()));
+        addSome("version", cluster.getNodesList().stream()
+                .filter(node -> !node.getVersion().isEmpty() && !node.getVersion().equals(status.getVersion()))
+                .map(node -> node.getVersion() + " on " + node.getNode()).toList());
         if (status.hasFormat()) {
             add("format", status.getFormat() + (status.getFormat() >= Formats.DEFAULT ? ""
                     : "; when every node runs Cairn %s, 'cairn upgrade DIR' raises it to %d"
@@ -144,7 +220,10 @@ final class StatusText {
             add("mount", "%s, %s over %s (rid %s)"
                     .formatted(mount.getDir(), mount.getServing() ? "serving" : "not serving", mount.getTransport(), mount.getRid()));
         }
-        for (var mount : cluster.getMountsList()) {
+        // A mount that is given up may need its id for `cairn fence`, so it comes before sleeping clients.
+        addSome(!brief ? cluster.getMountsList() : cluster.getMountsList().stream()
+                .filter(mount -> !mount.getState().equals("serving") || mount.getWaitsCount() > 0)
+                .sorted(Comparator.comparing(mount -> mount.getState().equals("silent"))).toList(), mount -> {
             if (cluster.getMountsCount() > 1 || status.getMountsList().stream().noneMatch(own -> own.getRid().equals(mount.getRid()))) {
                 add("mounted by", mount(mount));
             }
@@ -152,7 +231,7 @@ final class StatusText {
                 var lasts = Duration.ofMillis(wait.getWaitedMillis());
                 add("", new MountStatus.Wait(wait.getOperation(), wait.getWaitsFor(), wait.getCount(), lasts).text());
             }
-        }
+        });
     }
 
     private static String mount(ClusterMount mount) {
@@ -260,27 +339,31 @@ final class StatusText {
     }
 
     private void addProblems() {
-        cluster.getUnknownList().forEach(sentence -> add("unknown", sentence));
+        addSome("unknown", cluster.getUnknownList());
         if (cluster.hasOutage()) {
             var consequences = cluster.getConditionsList().stream().filter(ClusterCondition::getConsequence).toList();
             // The names stand in this line too, for scripts that search the problems for one.
             add("problem", "%s (%s)".formatted(cluster.getOutage().getWhat(),
                     consequences.stream().map(ClusterCondition::getName).distinct().collect(Collectors.joining(", "))));
             add("", "what to do: " + cluster.getOutage().getAction());
-            consequences.forEach(condition -> add("", "consequence: " + condition(condition)));
+            addConditions(consequences, condition -> add("", "consequence: " + condition(condition)));
         }
-        for (var condition : cluster.getConditionsList()) {
-            if (!condition.getConsequence()) {
-                add("problem", condition(condition));
-                boolean here = condition.getNodesCount() == 0 || condition.getNodes(0).equals(cluster.getNode());
-                add("", (here ? "what to do: " : "what to do there: ") + condition.getAction());
-            }
-        }
+        addConditions(cluster.getConditionsList().stream().filter(condition -> !condition.getConsequence()).toList(), condition -> {
+            add("problem", condition(condition));
+            boolean here = condition.getNodesCount() == 0 || condition.getNodes(0).equals(cluster.getNode());
+            add("", (here ? "what to do: " : "what to do there: ") + condition.getAction());
+        });
+    }
+
+    /// Even the brief form names every kind of condition.
+    private void addConditions(List<ClusterCondition> conditions, Consumer<ClusterCondition> adder) {
+        conditions.stream().collect(Collectors.groupingBy(one -> brief ? one.getName() : "", LinkedHashMap::new, Collectors.toList()))
+                .values().forEach(alike -> addSome(alike, adder));
     }
 
     private String condition(ClusterCondition condition) {
         boolean onlyHere = condition.getNodesList().stream().allMatch(cluster.getNode()::equals);
-        return (onlyHere ? "" : "on " + String.join(", ", condition.getNodesList()) + ": ")
+        return (onlyHere ? "" : "on " + (brief ? few(condition.getNodesList()) : String.join(", ", condition.getNodesList())) + ": ")
                 + condition.getName() + ": " + condition.getWhat();
     }
 

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.nodes;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.node.status.Subject;
 import dev.cairn.proto.NodeReport;
 import java.time.Instant;
 import java.util.List;
@@ -22,6 +23,35 @@ class StatusTextTest {
                 .contains("events     2 kept, the newest from 2 min ago; --events lists them all");
         assertThat(lines(1)).endsWith("event      1970-01-01T00:01:20Z device-out ended").noneMatch(line -> line.contains("began"));
         assertThat(lines(2)).noneMatch(line -> line.contains("--events")).anyMatch(line -> line.contains("began"));
+    }
+
+    @Test
+    void a_person_gets_a_line_for_each_machine_and_a_script_one_for_each_disk() {
+        var cluster = report.getClusterBuilder().setNode("m00");
+        for (int nr = 0; nr < 130; nr++) {
+            var name = "m%02d".formatted(nr);
+            cluster.addNodesBuilder().setNode(name).setState(nr == 20 ? "stale" : "up").setVersion("0.8.0");
+            cluster.addMountsBuilder().setNode(name).setRid("r" + nr).setState(nr == 129 ? "given-up" : nr >= 100 ? "silent" : "serving");
+            cluster.addClientsBuilder().setName(name);
+            cluster.addConditionsBuilder().setName("data-low").setWhat(name).addNodes(name);
+            for (int disk = nr * 12; nr < 30 && disk < nr * 12 + 12; disk++) {
+                cluster.getCopiesBuilder().addDevicesBuilder().setNr(disk).setNode(name).setState(nr == 20 || disk == 301 ? "out" : "in")
+                        .getDiskBuilder().setSerial("Z" + disk);
+            }
+        }
+        cluster.addConditionsBuilder().setName("disk-decaying").addNodes("m01").addSubjects(Subject.Kind.SERIAL.named("Z14").message());
+        assertThat(lines(0)).filteredOn(line -> line.matches("(device|mounted by|client|version|problem) .*")).hasSize(360 + 4 * 130 + 1);
+        assertThat(StatusText.brief(report.build(), 0, Instant.EPOCH)).hasSizeLessThan(72).containsSubsequence(
+                "machine    m20  down  XXXXXXXXXXXX  all 12 devices: out",
+                "machine    m25  up    .X..........  device 301: out",
+                "machine    m01  up    ..!.........  device 14: disk-decaying",
+                "machine    m00  up    ............",
+                "disks      13 out (X), 346 in (.), 1 ailing (!); --all lists each device, mount and key",
+                "device     301, out, node m25, serial Z301",
+                "clients    29 silent, 1 given-up, 70 up; 130 read-only keys",
+                "mounted by m129 (rid r129), given up",
+                "           and 126 more of this kind; --all lists them",
+                "problem    on m01: disk-decaying: ");
     }
 
     @Test
