@@ -35,6 +35,7 @@ class ScriptsTest {
         assertThat(recorded("0.5").filter(line -> !present.contains(line))).isEmpty();
         assertThat(recorded("0.6").filter(line -> !present.contains(line))).isEmpty();
         assertThat(recorded("0.7").filter(line -> !present.contains(line))).isEmpty();
+        assertThat(recorded("0.8").filter(line -> !present.contains(line))).isEmpty();
         assertThat(recorded("3a8475b").filter(line -> !present.contains(line) && !CONTRADICTION.matcher(line).matches()
                 && !present.contains(line.replaceFirst(" string$", " number")))).isEmpty();
     }

@@ -11,6 +11,7 @@ import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.Format1Entry;
 import dev.cairn.proto.Handshake;
 import dev.cairn.proto.JournalEntry;
+import dev.cairn.proto.KnownSuperblocks;
 import dev.cairn.proto.Member;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.NodeRequest;
@@ -37,11 +38,11 @@ class FieldNumbersTest {
     private static final List<FileDescriptor> ROOTS = Stream.of(AdminRequest.getDescriptor(), CatalogueHead.getDescriptor(),
             DeviceRequest.getDescriptor(), Format1Entry.getDescriptor(), Handshake.getDescriptor(), JournalEntry.getDescriptor(),
             NodeRequest.getDescriptor(), ScrubReport.getDescriptor(), ServerEvent.getDescriptor(), SharedOut.getDescriptor(),
-            Member.getDescriptor(), SecretRequest.getDescriptor(), SavedNode.getDescriptor(), MirrorFrame.getDescriptor())
-            .map(Descriptor::getFile).toList();
+            Member.getDescriptor(), SecretRequest.getDescriptor(), SavedNode.getDescriptor(), MirrorFrame.getDescriptor(),
+            KnownSuperblocks.getDescriptor()).map(Descriptor::getFile).toList();
 
     @ParameterizedTest
-    @ValueSource(strings = {"format-2", "format-3", "format-4", "0.4", "0.5", "0.6", "0.7"})
+    @ValueSource(strings = {"format-2", "format-3", "format-4", "0.4", "0.5", "0.6", "0.7", "0.8"})
     void every_field_of_a_release_is_unchanged(String release) throws IOException {
         var changed = released(release).entrySet();
         changed.removeAll(present().entrySet());

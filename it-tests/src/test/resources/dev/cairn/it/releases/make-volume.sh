@@ -1,7 +1,7 @@
 #!/bin/bash
 # Makes a test volume as kill -9 leaves it, and the manifest of its files. Run it as root, once for each new format.
 #
-#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity|points|mirror] writes NAME.tar.zst and NAME.manifest.gz beside this script
+#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity|points|mirror|keys] writes NAME.tar.zst and NAME.manifest.gz beside this script
 #
 #   everything  one of everything; needs format 2 or later, and includes snapshots and recorded sums from format 3 on
 #   power-cut   a file whose synced contents are in the journal only; for format 1
@@ -10,10 +10,11 @@
 #   parity      the same with two disks each, and 4+2; needs format 5 or later
 #   points      as copies, with a snapshot and two restore points; needs version 0.6 or later
 #   mirror      two machines with a volume each, of which the second mirrors the first; needs version 0.7 or later
+#   keys        as copies, with a client key and a revoked one; needs version 0.8 or later
 set -euo pipefail
 cairn=$(realpath "$1") name=$2 kind=${3:-everything} here=$(dirname "$(realpath "$0")")
 work=$(mktemp -d) loops=() owned=false
-[[ ! $kind =~ copies|parity|points ]] || owned=true
+[[ ! $kind =~ copies|parity|points|keys ]] || owned=true
 state=$work/$name mount=$work/m0
 mkdir "$work"/m{0,1,2}
 
@@ -108,7 +109,10 @@ elif $owned; then
     "$cairn" tier key new "$state/tier.key"
     "$cairn" tier add --key "$state/tier.key" --compress cold "$state/bucket" .
     printf 'copy.after = 0s\n' >>.cairn/tiers/cold/policy.conf
-    if [ "$kind" = points ]; then
+    if [ "$kind" = keys ]; then
+        for client in reader revoked; do (umask 077; "$cairn" client add --read-only $client . >"$state/$client.key"); done
+        "$cairn" client revoke revoked .
+    elif [ "$kind" = points ]; then
         # Only the points have the database, because its files are too young for a copy.
         printf 'history.keep = 36500 days\n' >>.cairn/tiers/cold/policy.conf
         "$cairn" tier run --once cold .

@@ -329,6 +329,17 @@ def stored_points(name):
     run('diff', '-r', 'out-tuesday/db', 'm1/.snapshots/tuesday/db')
 
 
+def stored_keys(name):
+    """The stored client key reads everything, and the revoked one stays revoked."""
+    stored_copies(name)
+    same([client['name'] for client in ask('client', 'list', 'm0')['clients']], ['reader'])
+    os.mkdir('r')
+    mount = lambda key: ('mount', '-o', f'ro,secret={os.getcwd()}/{key}.key,state={os.getcwd()}/state-{key}', '127.0.44.1:23440:/', 'r')
+    refused('it was revoked', *mount('revoked'))
+    cairn(*mount('reader'))
+    run('diff', '-r', 'r/files', 'out/files')
+
+
 def stored_mirror(name):
     """The stored mirror has wrong bytes. It says that it is in doubt, and ordinary pulls mend it."""
     unpack(name, '.')

@@ -137,6 +137,13 @@ if 'CAIRN_JSON' not in os.environ and cairn('snapshot create --json then m'):
             cairn(command)
         cairn('compare --json m/served far/copy')
         cairn('down --state far-state')
+    if 'revoke' in run('client --help').stdout:
+        cairn('up --state keyed-state --listen 127.0.44.20:23440 --data-size 256M keyed')
+        for command in 'client add --read-only reader keyed', 'client list keyed', 'client revoke reader keyed':
+            cairn(command + ' --json')
+        cairn('down --state keyed-state')
+        events = json.loads(run('status --events --json --state state').stdout)['events']
+        show('events of status --events --json', 0, json.dumps(events))
 
 until(lambda: json.loads(fetch('GET /history')[1])['rows'])
 for route in 'GET /', 'GET /metrics', 'GET /status', 'GET /health', 'GET /ready', 'GET /history', 'GET /none', 'GET /sync', 'POST /mount':
