@@ -72,6 +72,7 @@ if [ -n "$cgroup" ]; then
     until cmp -s "/proc/$watchdog/cgroup" /proc/self/cgroup; do kill -0 "$watchdog"; sleep 0.2; done
 fi
 grep -z -e -Xmx500m "/proc/$node/cmdline"
+grep -zF "ErrorFile=$dir/data/hs_err" "/proc/$node/cmdline"
 cp data/cairn/node_id first-id
 refused 'is running' up "$archive"
 refused 'would vanish with the container' tier add cold "$dir/memory/store" "$archive"
