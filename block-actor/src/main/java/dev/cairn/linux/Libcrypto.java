@@ -20,7 +20,8 @@ import org.jspecify.annotations.Nullable;
 @SuppressWarnings("restricted")
 public final class Libcrypto {
     private static final int DIGEST_BYTES = 32;
-    private static final @Nullable MethodHandle SHA256 = bind("libcrypto.so.3").or(() -> bind("libcrypto.so.1.1")).orElse(null);
+    private static final @Nullable MethodHandle SHA256 =
+            bind("libcrypto.so.3").or(() -> bind("libcrypto.so.4")).or(() -> bind("libcrypto.so.1.1")).orElse(null);
 
     private Libcrypto() {}
 
