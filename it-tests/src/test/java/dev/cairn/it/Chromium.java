@@ -20,8 +20,14 @@ record Chromium(String node, int width, int height) {
     }
 
     void screenshot(Path picture) throws IOException {
-        Files.deleteIfExists(picture);
-        run("--screenshot=" + picture);
+        // Ubuntu's Chromium is a snap, which shares only the home directory with other programs.
+        var shared = Files.createTempDirectory(Path.of(System.getProperty("user.home")), "cairn-screenshot-");
+        try {
+            run("--screenshot=" + shared.resolve("page.png"));
+            Files.write(picture, Files.readAllBytes(shared.resolve("page.png")));
+        } finally {
+            TestVolume.deleteTree(shared);
+        }
     }
 
     List<String> command(Path profile, String... more) {
