@@ -18,8 +18,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.NullMarked;
 
-/// A dead FUSE mount in any mount namespace, held by descriptors while a working mount takes its place. At no moment can a program reach
-/// the directory below it. docs/design/binds.md explains the two ways.
+/// A FUSE mount in any mount namespace, held by descriptors while its flags change, or while a working mount takes the place of a dead one.
+/// At no moment can a program reach the directory below it. docs/design/binds.md explains the two ways.
 @NullMarked
 public final class HeldMount implements AutoCloseable {
     /// The options of a mount that take a right away, with their bits for mount_setattr(2).
@@ -62,20 +62,23 @@ public final class HeldMount implements AutoCloseable {
     private final MemorySegment name;
     private final int namespace;
     private final int directory;
-    private final int dead;
+    private final int mount;
 
     /// @param process the directory in /proc of a process whose table has the entry
     public HeldMount(Path process, Entry entry) throws IOException {
+        if (entry.dir().getParent() == null) {
+            throw new IOException("it is the root directory");
+        }
         this.process = process;
         this.entry = entry;
         name = arena.allocateFrom(entry.dir().getFileName().toString());
         try {
             namespace = keep("open its mount namespace", Libc.open(process + "/ns/mnt", Libc.O_RDONLY | Libc.O_CLOEXEC));
             directory = keep("open the directory above it", Libc.open(process + "/root" + entry.dir().getParent(), HOLD));
-            dead = keep("open it", openByName());
+            mount = keep("open it", openByName());
             // The container may have put a symbolic link into the path, and mount ids are reused.
-            requireMount(dead, entry);
-            if (!isOn(dead, entry.device()) || MountCalls.statfs(pathOf(dead)) != -Libc.ENOTCONN) {
+            requireMount(mount, entry);
+            if (!isOn(mount, entry.device())) {
                 throw new IOException("another mount has taken its place");
             }
         } catch (IOException e) {
@@ -98,11 +101,24 @@ public final class HeldMount implements AutoCloseable {
         return !ProcFiles.link(Path.of(pathOf(owner))).equals(ProcFiles.link(Path.of("/proc/self/ns/user")));
     }
 
-    /// Makes a detached bind mount of the same inode in the working file system, with all restrictions of both mounts.
+    /// Sets and clears [#RESTRICTIONS]. The file system gets no request.
+    public void changeRestrictions(List<String> set, List<String> clear) throws IOException {
+        inNamespace(() -> setAttributes(mount, 0, bitsOf(set), bitsOf(clear), 0));
+    }
+
+    private static long bitsOf(List<String> restrictions) {
+        return RESTRICTIONS.entrySet().stream().filter(flag -> restrictions.contains(flag.getKey())).mapToLong(Map.Entry::getValue).sum();
+    }
+
+    /// Makes a detached bind mount of this dead mount's inode in the working file system.
     ///
-    /// @param live a mount of this namespace
+    /// @param live         a mount of this namespace
+    /// @param restrictions are added to those of that mount
     /// @return a descriptor for [#cover] or [#replace], which lasts until this is closed
-    public int bindSameInode(Entry live) throws IOException {
+    public int bindSameInode(Entry live, List<String> restrictions) throws IOException {
+        if (MountCalls.statfs(pathOf(mount)) != -Libc.ENOTCONN) {
+            throw new IOException("another mount has taken its place");
+        }
         int root = keep("open " + live.dir(), Libc.open(live.dir().toString(), Libc.O_RDONLY | Libc.O_CLOEXEC));
         if (!isOn(root, live.device())) {
             throw new IOException(live.dir() + " is not mounted any more");
@@ -116,8 +132,7 @@ public final class HeldMount implements AutoCloseable {
             throw new IOException("its file or directory was deleted");
         }
         int bind = cloneOf(answer);
-        long flags = RESTRICTIONS.entrySet().stream().filter(flag -> entry.options().contains(flag.getKey())).mapToLong(Map.Entry::getValue)
-                .sum() | (entry.options().contains("nodiratime") ? MOUNT_ATTR_NODIRATIME : 0);
+        long flags = bitsOf(restrictions) | (entry.options().contains("nodiratime") ? MOUNT_ATTR_NODIRATIME : 0);
         boolean noatime = entry.options().contains("noatime");
         // As a peer of the node's mount, the bind would let a container's mounts reach the host.
         setAttributes(bind, 0, flags | (noatime ? MOUNT_ATTR_NOATIME : 0), noatime ? MOUNT_ATTR_ATIME_MASK : 0, propagation());
@@ -132,7 +147,7 @@ public final class HeldMount implements AutoCloseable {
     private int openSameInode(int root) throws IOException {
         var handle = arena.allocateFrom(JAVA_INT, FUSE_HANDLE_BYTES, 0, 0, 0, 0);
         require("read its inode number", Binding.run("name_to_handle_at", (errno, temporary) -> (int) NAME_TO_HANDLE_AT.invokeExact(errno,
-                dead, temporary.allocateFrom(""), handle, temporary.allocate(JAVA_INT), Libc.AT_EMPTY_PATH)));
+                mount, temporary.allocateFrom(""), handle, temporary.allocate(JAVA_INT), Libc.AT_EMPTY_PATH)));
         long node = (long) handle.getAtIndex(JAVA_INT, 2) << Integer.SIZE | Integer.toUnsignedLong(handle.getAtIndex(JAVA_INT, 3));
         return Libc.openInode(root, node, handle.getAtIndex(JAVA_INT, 4), HOLD);
     }
@@ -141,14 +156,14 @@ public final class HeldMount implements AutoCloseable {
     public void cover(int bind) throws IOException {
         inNamespace(() -> {
             // Otherwise the bind would also cover the dead mount's peers, and some of those may be read-only.
-            setPropagation(dead, MS_PRIVATE);
-            int answer = moveMount(bind, dead, emptyPath);
+            setPropagation(mount, MS_PRIVATE);
+            int answer = moveMount(bind, mount, emptyPath);
             if (answer == -Libc.ENOENT) {
                 throw new IOException("the kernel has dropped the name of its file or directory");
             }
             require("mount on it", answer);
             if (entry.peerGroup() != 0) {
-                setPropagation(dead, MS_SHARED);
+                setPropagation(mount, MS_SHARED);
                 setPropagation(bind, MS_SHARED);
             }
         });
@@ -159,7 +174,7 @@ public final class HeldMount implements AutoCloseable {
     /// Linux has MOVE_MOUNT_BENEATH only since 6.5. But a mount that propagates to an occupied mount point has long gone beneath. So
     /// the parent gets a peer for a moment, in a scratch namespace, and the bind is mounted on that peer.
     ///
-    /// @param parent the mount that has the mount point; it must not be shared
+    /// @param parent the mount that has the mount point. If it is shared, both steps also reach its peers and slaves
     public void replace(int bind, Entry parent) throws IOException {
         int parentRoot = keep("open the mount above it", Libc.open(process + "/root" + parent.dir(), HOLD));
         requireMount(parentRoot, parent);
@@ -177,12 +192,14 @@ public final class HeldMount implements AutoCloseable {
             } finally {
                 enterNamespace();
                 // The peer has gone, so the parent becomes what it was: private, or its master's slave.
-                setPropagation(parentRoot, MS_SLAVE);
+                if (parent.peerGroup() == 0) {
+                    setPropagation(parentRoot, MS_SLAVE);
+                }
             }
         });
         var table = MountTable.parse(ProcFiles.text(process.resolve("mountinfo")));
         var below = table.withId(entry.id()).flatMap(now -> table.withId(now.parent()));
-        if (below.filter(mount -> mount.dir().equals(entry.dir())).isEmpty()) {
+        if (below.filter(found -> found.dir().equals(entry.dir())).isEmpty()) {
             throw new IOException("the kernel has not put the new mount beneath it");
         }
         inNamespace(() -> {
@@ -190,6 +207,10 @@ public final class HeldMount implements AutoCloseable {
             require("detach it", Binding.run("umount2",
                     (errno, _) -> (int) UMOUNT2.invokeExact(errno, name, MountCalls.MNT_DETACH | UMOUNT_NOFOLLOW)));
         });
+        // The new mount stays the master of its copies.
+        if (parent.peerGroup() != 0 && entry.peerGroup() != 0) {
+            return;
+        }
         int replacement = keep("open the new mount", openByName());
         inNamespace(() -> {
             setPropagation(replacement, propagation());
@@ -228,18 +249,18 @@ public final class HeldMount implements AutoCloseable {
         return keep("make a bind mount", syscall(OPEN_TREE, fd, emptyPath, OPEN_TREE_CLONE | Libc.O_CLOEXEC | Libc.AT_EMPTY_PATH, 0, 0));
     }
 
-    private int moveMount(int mount, int toDirectory, long toPath) {
-        return syscall(MOVE_MOUNT, mount, emptyPath, toDirectory, toPath,
+    private int moveMount(int fd, int toDirectory, long toPath) {
+        return syscall(MOVE_MOUNT, fd, emptyPath, toDirectory, toPath,
                 MOVE_MOUNT_F_EMPTY_PATH | (toPath == emptyPath ? MOVE_MOUNT_T_EMPTY_PATH : 0));
     }
 
-    private void setPropagation(int mount, long propagation) throws IOException {
-        setAttributes(mount, 0, 0, 0, propagation);
+    private void setPropagation(int fd, long propagation) throws IOException {
+        setAttributes(fd, 0, 0, 0, propagation);
     }
 
-    private void setAttributes(int mount, int how, long set, long clear, long propagation) throws IOException {
+    private void setAttributes(int fd, int how, long set, long clear, long propagation) throws IOException {
         var attributes = arena.allocateFrom(JAVA_LONG, set, clear, propagation, 0);
-        int answer = syscall(MOUNT_SETATTR, mount, emptyPath, Libc.AT_EMPTY_PATH | how, attributes.address(), attributes.byteSize());
+        int answer = syscall(MOUNT_SETATTR, fd, emptyPath, Libc.AT_EMPTY_PATH | how, attributes.address(), attributes.byteSize());
         if (answer == -Libc.ENOSYS) {
             throw new IOException("replacing it needs Linux 5.12");
         }

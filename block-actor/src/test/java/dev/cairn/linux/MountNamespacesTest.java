@@ -20,7 +20,7 @@ class MountNamespacesTest {
             """);
 
     private static Namespace namespace(String process, String table) {
-        return new Namespace(process, Path.of("/proc/self"), MountTable.parse(table));
+        return new Namespace(process, Path.of("/proc/self"), "", "", MountTable.parse(table));
     }
 
     private static List<String> outliving(String host, Namespace... others) {

@@ -15,11 +15,20 @@ import org.junit.jupiter.api.Test;
 class RebindTest {
     @Test
     void bind_mounts_come_back_with_their_inodes_and_flags_and_status_names_the_rest() throws IOException {
+        play("binds.sh");
+    }
+
+    @Test
+    void an_outage_gives_no_program_more_rights_or_status_names_the_program() throws IOException {
+        play("sandboxes.sh");
+    }
+
+    private static void play(String script) throws IOException {
         assumeTrue(ThisUser.isRoot(), "namespaces need root");
         try (var scratch = new Scratch()) {
             var root = TestVolume.repositoryRoot();
             var ran = TestVolume.run(Duration.ofMinutes(8), Map.of("CAIRN_JAR", root.resolve("node/target/cairn-node.jar").toString()),
-                    "unshare", "--mount", "bash", root.resolve("it-tests/src/test/resources/dev/cairn/it/binds.sh").toString(),
+                    "unshare", "--mount", "bash", root.resolve("it-tests/src/test/resources/dev/cairn/it/" + script).toString(),
                     root.resolve("cairn").toString(), scratch.dir.toString());
             assertThat(ran.code()).as("%s%s", ran.out(), ran.err()).isZero();
         }

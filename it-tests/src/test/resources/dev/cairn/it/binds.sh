@@ -53,6 +53,8 @@ touch c/{single,linked}
 echo newer >"$archive/secret/file"
 
 mount --bind "$archive/media" host/rw
+# Nothing can go beneath a bind that covers another mount.
+mount -t tmpfs none host/ro
 mount --bind -o ro "$archive/media" host/ro
 contain 'for name in media moved deleted outer single linked; do mount --bind host/archive/$name c/$name; done
     mount --bind -o ro,nosuid,nodev,noexec,noatime host/archive/media c/ro
@@ -73,6 +75,7 @@ rm "$archive/linked"
 "$cairn" sync "$archive"
 exec 3>>"/proc/$app/cwd/c/media/log"
 mounts >mounts-before
+until grep -qF "$(readlink "/proc/$user/ns/mnt")" state/binds.json; do sleep 0.1; done
 
 is_back() {
     grep -F "10 bind mounts work again: " out
@@ -118,7 +121,8 @@ grep -qF "$dir/host/rw: the mount has the option norebind" status
 "$cairn" restart -o rebind --state state >out
 "$cairn" up --state state "$archive" >out
 is_back
-test "$(grep -cF " $dir/host/rw " /proc/self/mountinfo)" = 3
+test "$(grep -cF " $dir/host/rw " /proc/self/mountinfo)" = 1
+test "$(grep -cF " $dir/host/ro " /proc/self/mountinfo)" = 4
 
 echo "the remedy ends the warning, and a cover that the operator has unmounted stays away"
 kill "$app" "$user"

@@ -14,6 +14,7 @@ import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.crash.CrashWatch;
 import dev.cairn.node.heartbeat.ClusterWatch;
 import dev.cairn.node.heartbeat.VolumeHealth;
+import dev.cairn.node.host.BindWatch;
 import dev.cairn.node.host.HostMonitor;
 import dev.cairn.node.host.Rebinder;
 import dev.cairn.node.layout.RescueDevices;
@@ -92,6 +93,7 @@ final class Node implements ManagedNode, AutoCloseable {
     private volatile Path lastDir;    // where it was last asked to mount, or null
     private volatile boolean lost;    // that mount has ended by itself; written under this lock
 
+    private final BindWatch binds;
     private volatile Optional<Rebinder> rebinder = Optional.empty();
 
     private AdminHttp http;
@@ -112,6 +114,7 @@ final class Node implements ManagedNode, AutoCloseable {
         notifier = Notifier.of(config);
         losses = new RecentLosses(state);
         events = new EventLog(state);
+        binds = new BindWatch(state);
         host = new HostMonitor(state, () -> Optional.ofNullable(wanted), () -> volume == null ? List.of() : volume.devices().paths());
     }
 
@@ -125,6 +128,7 @@ final class Node implements ManagedNode, AutoCloseable {
             node.http = node.startHttp();
             node.events.addOwn("", "this node started, with version " + Formats.programVersion());
             node.host.start();
+            node.binds.start();
             node.logger.start();
             node.notifier.ifPresent(notifier -> notifier.start(() -> node.cluster == null ? node.status().report() : node.cluster.glance().build(),
                     () -> node.cluster == null ? List.of() : node.volume.summaries.all(), !crashes.conditions().isEmpty()));
@@ -201,7 +205,7 @@ final class Node implements ManagedNode, AutoCloseable {
         try {
             if (!(config.volume() instanceof NodeConfig.Rescue)) crashes.mounting(() -> Optional.ofNullable(volume)
                     .flatMap(LocalVolume::mounted).map(mounted -> mounted.status().durability()));
-            volume().mount(config.mountAt(dir), handover.inherited());
+            volume().mount(config.mountAt(dir), handover.inherited(), binds::restrictCopies);
             handover.served();
         } catch (IOException | RuntimeException e) {
             gone(dir);
@@ -216,11 +220,13 @@ final class Node implements ManagedNode, AutoCloseable {
             LOG.info("cannot note this mount point in {} ({}); the command up will need --state for it", mountPoints.dir(), Reason.of(e));
         }
         if (!(config.volume() instanceof NodeConfig.Rescue)) startRebinder(config.mountAt(dir));
+        volume.mounted().ifPresent(mount -> mount.session.attached().ifPresent(live -> binds.mounted(live, mount::isServing)));
+        binds.lookNow();
     }
 
     private void startRebinder(NodeConfig.Mount mount) {
         var question = ManageCopies.newBuilder().setWantsEpochs(true).build();
-        rebinder = volume.mounted().flatMap(mounted -> mounted.session.attached()).map(live -> new Rebinder(state, live,
+        rebinder = volume.mounted().flatMap(mounted -> mounted.session.attached()).map(live -> new Rebinder(state, binds, live,
                 !mount.flags().contains(MountFlag.NOREBIND), () -> HistoryRule.of(volume.question().manage(question, SERVER_ANSWERS_WITHIN))));
         rebinder.ifPresent(Rebinder::start);
     }
@@ -302,6 +308,7 @@ final class Node implements ManagedNode, AutoCloseable {
         // A scrub that has just finished is known only to this mount.
         if (cluster != null) cluster.announce();
         relay.ifPresent(EventRelay::takeCommands);
+        binds.lookNow();
         Optional<String> uncommitted;
         unmounting.readLock().lock();
         try {
@@ -321,6 +328,7 @@ final class Node implements ManagedNode, AutoCloseable {
     private synchronized void ended(Path dir) {
         LOG.info("{} has been unmounted", dir);
         rebinder.ifPresent(Rebinder::close);
+        binds.unmounted();
         if (config.stopWhenUnmounted()) {
             gone(dir);
             endWith(0);
@@ -335,6 +343,7 @@ final class Node implements ManagedNode, AutoCloseable {
         wanted = null;
         crashes.unmounted();
         rebinder.ifPresent(Rebinder::close);
+        binds.unmounted();
     }
 
     private void endWith(int code) {
@@ -369,6 +378,7 @@ final class Node implements ManagedNode, AutoCloseable {
         var conditions = new ArrayList<>(health.conditions(whyNoMount));
         conditions.addAll(losses.missingFrom(conditions, Instant.now()));
         conditions.addAll(host.conditions());
+        conditions.addAll(binds.conditions());
         rebinder.map(Rebinder::conditions).ifPresent(conditions::addAll);
         notifier.flatMap(Notifier::condition).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
@@ -497,6 +507,7 @@ final class Node implements ManagedNode, AutoCloseable {
         history.close();
         agents.close();
         host.close();
+        binds.close();
         logger.close();
         relay.ifPresent(EventRelay::close);
         notifier.ifPresent(Notifier::close);

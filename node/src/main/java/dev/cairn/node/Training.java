@@ -130,8 +130,8 @@ final class Training {
                     useClient(second);
                     return;
                 }
-                first.mount(new NodeConfig.Mount(otherMount, false, false), Optional.empty());
-                second.mount(new NodeConfig.Mount(mount, false, false), Optional.empty());
+                first.mount(new NodeConfig.Mount(otherMount, false, false), Optional.empty(), _ -> {});
+                second.mount(new NodeConfig.Mount(mount, false, false), Optional.empty(), _ -> {});
                 for (long end = System.nanoTime() + CLUSTER_WORK.toNanos(); System.nanoTime() < end; ) takeTurns();
                 first.unmount(otherMount, true);
                 second.unmount(mount, true);

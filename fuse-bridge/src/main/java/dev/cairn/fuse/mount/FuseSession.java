@@ -119,15 +119,22 @@ public final class FuseSession {
     /// @throws IOException with a message for the user, when mounting is not possible
     public static FuseSession start(Settings settings, Submitter submitter,
             MeterRegistry registry, Consumer<End> onEnd) throws IOException {
+        return start(settings, submitter, registry, _ -> {}, onEnd);
+    }
+
+    /// @param beforeServing gets the new mount while all calls on it still wait; it must not throw
+    public static FuseSession start(Settings settings, Submitter submitter, MeterRegistry registry,
+            Consumer<MountTable.Entry> beforeServing, Consumer<End> onEnd) throws IOException {
         var rings = rings(settings.transport());
         try {
-            return on(FuseMount.mount(settings.directory(), settings.mount()), rings, settings, submitter,
-                    registry, onEnd);
+            var mount = FuseMount.mount(settings.directory(), settings.mount());
+            mount.attached().ifPresent(beforeServing);
+            return on(mount, rings, settings, submitter, registry, onEnd);
         } catch (RingsRefused e) {
             rings.discard();
             if (settings.transport() == Transport.IO_URING) throw e;
             log.warn("{}; mounting again, with /dev/fuse", e.getMessage());
-            return start(settings.transport(Transport.DEV_FUSE), submitter, registry, onEnd);
+            return start(settings.transport(Transport.DEV_FUSE), submitter, registry, beforeServing, onEnd);
         } catch (IOException | RuntimeException | Error e) {
             if (rings != null) rings.discard();
             throw e;
@@ -327,6 +334,10 @@ public final class FuseSession {
     /// The mount's row in the mount table, while it is on top at its mount point.
     public Optional<MountTable.Entry> attached() {
         return mount.attached();
+    }
+
+    public boolean isConnected() {
+        return !disconnected.isDone();
     }
 
     /// Says why the kernel still sends requests although the mount point is gone; empty in every other state.

@@ -39,8 +39,6 @@ public final class HostMonitor implements AutoCloseable {
     private final Worker disks = new Worker("disk-health", DISKS_INTERVAL, this::lookAtDisks);
     private final SmartWatch smart;
     private List<Path> seenDevices = List.of();
-    /// Nothing new can get below a mount, so one that hides nothing is looked at once.
-    private volatile boolean mayHideFiles = true;
     private volatile List<Condition> ofSystem = List.of();
     private volatile List<Condition> ofDisks = List.of();
     private volatile List<String> uncheckedDisks = List.of();
@@ -59,8 +57,6 @@ public final class HostMonitor implements AutoCloseable {
     }
 
     public void mounted() {
-        uncheckedMountPoint = Optional.empty();
-        mayHideFiles = true;
         system.wake();
     }
 
@@ -110,14 +106,16 @@ public final class HostMonitor implements AutoCloseable {
         return dir.canWrite() ? Optional.empty() : Optional.of(dir + " cannot be written");
     }
 
+    /// A container that has bound the bare mount point or its parent can write there at any time.
     private boolean hidesFiles(Path dir) {
         try {
-            mayHideFiles = mayHideFiles && ThisUser.isRoot() && new BareMountPoint(dir).hidesFiles();
+            boolean hides = ThisUser.isRoot() && new BareMountPoint(dir).hidesFiles();
+            uncheckedMountPoint = Optional.empty();
+            return hides;
         } catch (IOException e) {
             uncheckedMountPoint = Optional.of("%s is not checked for hidden files: %s".formatted(dir, e.getMessage()));
-            mayHideFiles = false;
+            return false;
         }
-        return mayHideFiles;
     }
 
     private void lookAtDisks() throws IOException {

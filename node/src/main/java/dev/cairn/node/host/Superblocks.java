@@ -62,7 +62,7 @@ record Superblocks(StateDirectory state) {
     }
 
     /// A drill on a copy of the state directory must not take over the original's containers.
-    private String scope() throws IOException {
+    String scope() throws IOException {
         return ProcFiles.value(Path.of("/proc/sys/kernel/random/boot_id")) + " " + Files.getAttribute(state.dir(), "unix:dev") + " "
                 + Files.getAttribute(state.dir(), "unix:ino");
     }

@@ -1,4 +1,4 @@
 /// The machine around a node: its system disk, the log, the bare mount point, and what the system's tools say of the disks.
 ///
-/// Start at [HostMonitor]. [Rebinder] looks after the bind mounts that other programs and containers have of the volume.
+/// Start at [HostMonitor]. [BindWatch] and [Rebinder] look after the bind mounts that other programs and containers have of the volume.
 package dev.cairn.node.host;

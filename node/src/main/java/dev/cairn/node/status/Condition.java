@@ -152,6 +152,12 @@ public record Condition(Name name, String what, String action, List<ConditionSub
                 + "and move or delete them; see docs/operations/host.md"),
         /// Bind mounts, such as a container's volumes, have died with an earlier mount, and the node cannot replace them.
         DEAD_BINDS(Severity.WARNING, "restart each named container or service; on the host, unmount the named directory and bind it again"),
+        /// A container or a bind mount has got the mount point while the volume was not mounted. Its programs use the system disk.
+        BARE_BINDS(Severity.WARNING, "restart each named container or service, or bind the directory again on the host; "
+                + "docs/operations/host.md says how to reach the files that it has written"),
+        /// The volume was mounted anew, and a service or the host lacks a flag such as `ro`, or a mount inside the volume.
+        RESTRICTIONS_LOST(Severity.WARNING, "restart each named service or container, and give its unit Requires= and After= on the "
+                + "node's unit; on the host, mount the named directory again, or run 'cairn restart DIR' to do without it"),
         /// Metadata space is used up.
         METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, add a disk with "
                 + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),

@@ -31,6 +31,8 @@ public record Subject(Kind kind, String name, String node, Cause cause) {
         DISK,
         /// A drive, by its serial number.
         SERIAL,
+        /// By its id in the kernel's mount table.
+        BIND,
         /// By its time.
         CRASH,
         SLOT, NODE, TIER, SETTING, MIRROR, QUOTA, TASK, INODE, SPACE;

@@ -8,6 +8,7 @@ import dev.cairn.fuse.calls.MountParking;
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.Transport;
+import dev.cairn.linux.MountTable;
 import dev.cairn.maintenance.compaction.Compaction;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.config.NodeConfig;
@@ -81,7 +82,7 @@ public final class LocalMount {
     ///
     /// @param source what the kernel's table names as the device
     static LocalMount start(NodeConfig.Mount mount, String source, LocalVolume volume, MeterRegistry meters, Consumer<LocalMount> onEnd,
-            Optional<SavedMount> saved) throws IOException {
+            Optional<SavedMount> saved, Consumer<MountTable.Entry> beforeServing) throws IOException {
         var before = new HashSet<>(meters.getMeters());
         var registered = volume.register(mount.dir().toString());
         try {
@@ -91,7 +92,7 @@ public final class LocalMount {
                     new FuseSession.Locks(registered.listener(), registered.mount()::leaseEndNanos, volume.devices().label().exclusive()));
             Consumer<FuseSession.End> onSessionEnd = _ -> made.thenAccept(LocalMount::sessionEnded);
             var session = saved.isPresent() ? FuseSession.resume(saved.get(), settings, registered.mount(), meters, onSessionEnd, volume.mountingCancelled)
-                    : FuseSession.start(settings, registered.mount(), meters, onSessionEnd);
+                    : FuseSession.start(settings, registered.mount(), meters, beforeServing, onSessionEnd);
             var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, volume.scrubState(), meters,
                     volume.summaries.nodeId(), device -> volume.devices().remoteDisks().orElseThrow().link(device));
             var self = new LocalMount(mount, registered, session, scrubber, meters, before, onEnd);
@@ -142,6 +143,11 @@ public final class LocalMount {
     /// See [FuseSession#isReadOnly].
     public boolean isReadOnly() {
         return session.isReadOnly();
+    }
+
+    /// Whether it is at its mount point, and answers calls.
+    public boolean isServing() {
+        return session.attached().isPresent() && session.isConnected() && status().failure() == null;
     }
 
     /// See [FuseSession#detached].

@@ -7,6 +7,7 @@ import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.linux.ProcFiles;
 import dev.cairn.maintenance.scrub.Sweeps;
+import dev.cairn.linux.MountTable;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.layout.NodeContext;
@@ -173,11 +174,11 @@ public final class LocalVolume {
     }
 
     /// Returns when the mount serves, and its status says so.
-    public void mount(NodeConfig.Mount wanted, Optional<SavedMount> saved) throws IOException {
+    public void mount(NodeConfig.Mount wanted, Optional<SavedMount> saved, Consumer<MountTable.Entry> beforeServing) throws IOException {
         var other = mount.get();
         if (other != null) throw new IOException("the volume is mounted at " + other.dir() + " already");
         if (devices.isReader() && !wanted.readOnly()) throw new IOException("this node has a read-only key, so it cannot mount the volume writable");
-        var made = LocalMount.start(wanted, config.volume().source(), this, node.meters, this::ended, saved);
+        var made = LocalMount.start(wanted, config.volume().source(), this, node.meters, this::ended, saved, beforeServing);
         mount.set(made);
         // It may have ended before it was noted down.
         if (made.hasEnded()) ended(made);

@@ -69,7 +69,8 @@ record FormerNode(MountPoints mountPoints, MountTable mounted) {
         var remove = (mounted.cairnAt(dir) ? "umount %1$s && " : "") + "rmdir %1$s";
         return new CommandFailure(("%s was last mounted by the node in %s, which is not there; mount its disk or bring that directory "
                 + "back, or see docs/operations/recovery.md. For a new, empty volume, ").formatted(dir, state.dir())
-                + (Container.current().isPresent() ? "run \"%s\" on the host".formatted(remove.formatted(Advice.quote(dir)))
+                + (Container.current().isPresent() ? "run \"%s\" on the host, after chattr -i if the directory is immutable"
+                        .formatted(remove.formatted(Advice.quote(dir)))
                         : "add --new, as in 'cairn up --new --state %s DIR'".formatted(Advice.quote(state.dir()))));
     }
 

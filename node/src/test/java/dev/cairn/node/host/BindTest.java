@@ -8,10 +8,12 @@ import dev.cairn.linux.MountTable;
 import dev.cairn.linux.MountTable.Entry;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-class DeadBindTest {
+class BindTest {
     private static final Set<String> DEAD = Set.of("0:50", "0:51");
     private static final String ROOT = "1 1 8:1 / / rw - ext4 /dev/sda1 rw\n";
     private static final Entry LIVE = MountTable.parse(cairn(99, 1, "0:60", "/archive")).entries().getFirst();
@@ -25,9 +27,9 @@ class DeadBindTest {
     }
 
     /// Both processes have the same table, as when /proc hides their namespace.
-    private static List<DeadBind> visible(String table) {
-        var namespace = new Namespace("nginx (800)", Path.of("/proc/800"), MountTable.parse(table));
-        return DeadBind.find(new MountNamespaces(List.of(namespace, namespace)), DEAD).stream().filter(DeadBind::isVisible).toList();
+    private static List<Bind> visible(String table) {
+        var namespace = new Namespace("nginx (800)", Path.of("/proc/800"), "", "", MountTable.parse(table));
+        return Bind.find(new MountNamespaces(List.of(namespace, namespace)), DEAD).stream().filter(Bind::isVisible).toList();
     }
 
     private static List<String> verdicts(String table) {
@@ -65,10 +67,44 @@ class DeadBindTest {
         assertThat(verdicts(cairn(2, 1, "0:50", "/"))).containsExactly("2: it is the root directory");
     }
 
+    private static MountNamespaces namespaces(String... tables) {
+        return new MountNamespaces(Stream.of(tables).map(table -> new Namespace("", Path.of("/proc/1"), "", "", MountTable.parse(table)))
+                .toList());
+    }
+
+    /// What is replaced together with the host's bind, if a service has these mounts.
+    private static Optional<List<Integer>> copies(String ofService) {
+        var all = namespaces(ROOT.replace("rw -", "rw shared:7 -") + cairn(2, 1, "0:50", "/srv/a"),
+                "11 11 8:1 / / ro master:7 - ext4 /dev/sda1 rw\n12 11 8:1 /etc /etc ro master:7 - ext4 /dev/sda1 rw\n" + ofService);
+        return Bind.find(all, DEAD).getFirst().copies(all).map(copies -> copies.stream().map(copy -> copy.mount().id()).toList());
+    }
+
     @Test
-    void nothing_goes_beneath_a_mount_whose_parent_would_propagate_it_or_is_covered_by_it() {
-        var table = ROOT + cairn(2, 1, "0:50", "/a") + tmpfs(3, 1, "/shared").replace("rw -", "rw shared:7 -")
-                + cairn(4, 3, "0:50", "/shared/b") + tmpfs(5, 1, "/c") + cairn(6, 5, "0:50", "/c");
-        assertThat(visible(table)).map(bind -> bind.unsharedParent().map(Entry::id).orElse(0)).containsExactly(1, 0, 0);
+    void a_replacement_may_propagate_only_to_copies_and_to_hidden_places() {
+        assertThat(copies(cairn(13, 11, "0:50", "/srv/a"))).contains(List.of(13));
+        assertThat(copies(tmpfs(13, 11, "/srv"))).contains(List.of());
+        assertThat(copies("")).isEmpty();
+        assertThat(copies(tmpfs(13, 11, "/srv/a"))).isEmpty();
+        assertThat(copies(cairn(13, 11, "0:50", "/srv/a").replace("/media", "/media/part"))).isEmpty();
+        assertThat(copies(cairn(13, 11, "0:50", "/srv/a") + tmpfs(14, 13, "/srv/a"))).isEmpty();
+    }
+
+    @Test
+    void nothing_goes_beneath_a_mount_that_covers_its_parent() {
+        var all = namespaces(ROOT + cairn(2, 1, "0:50", "/a") + tmpfs(5, 1, "/c") + cairn(6, 5, "0:50", "/c"));
+        assertThat(Bind.find(all, DEAD)).map(bind -> bind.copies(all).isPresent()).containsExactly(true, false);
+    }
+
+    @Test
+    void a_bind_of_the_bare_mount_point_counts_unless_the_volume_has_propagated_to_it() {
+        var all = namespaces(ROOT + cairn(99, 1, "0:60", "/archive"), """
+                11 11 0:30 / / rw - overlay overlay rw
+                12 11 8:1 /archive /whole rw - ext4 /dev/sda1 rw
+                13 11 8:1 /archive/app /part rw - ext4 /dev/sda1 rw
+                14 11 8:1 /archive2 /neighbour rw - ext4 /dev/sda1 rw
+                15 11 8:2 /archive /other-disk rw - ext4 /dev/sda2 rw
+                16 11 8:1 /archive /slave rw - ext4 /dev/sda1 rw
+                """ + cairn(17, 16, "0:60", "/slave"));
+        assertThat(Bind.ofBareMountPoint(all, LIVE)).map(Bind::place).containsExactly("/whole", "/part");
     }
 }
