@@ -15,7 +15,7 @@ mkdir host/{archive,www}
 archive=$dir/host/archive
 
 up() { "$cairn" up --state state "$@" "$archive" >out; }
-status() { "$cairn" status --state state >status || grep -q '^health' status; }
+status() { "$cairn" status --state state >./status || grep -q '^health' status; }
 shows() { status && grep -q "$1" status; }
 lacks() { status && [ "$(grep -c "$1" status)" = 0 ]; }
 await() {
