@@ -30,6 +30,11 @@ public record CheckedRead(long byteOffset, MemorySegment into, boolean everyCopy
         ///
         /// @param firstIndex of the first of them, counted from the beginning of the read
         boolean accepts(int firstIndex, MemorySegment blocks);
+
+        /// Whether the blocks may have been freed since the read began. Then no mismatch proves damage.
+        default boolean mayBeOutdated() {
+            return false;
+        }
     }
 
     /// What a read has found.

@@ -79,6 +79,11 @@ public final class Extents {
             return mapping != null && mapping.first() < end ? mapping : null;
         }
 
+        /// See [Cursor#committedSeq].
+        public long committedSeq() {
+            return cursor.committedSeq();
+        }
+
         /// The next extent, or null after the last.
         public Mapping next() {
             if (cursor == null || !cursor.next()) return null;

@@ -81,10 +81,18 @@ public final class DataIo {
     /// Reads each block from a copy that matches its sum. Every reader passes here, so none has to report damage itself.
     static void readChecked(DataPlan plan, long first, long place, MemorySegment blocks, long[] sums, int sumsAt) throws DeviceException {
         var metDamage = new AtomicBoolean();
-        CheckedRead.Check check = (index, some) -> {
-            boolean good = firstBad(some, sums, sumsAt + index) < 0;
-            if (!good) metDamage.set(true);
-            return good;
+        var check = new CheckedRead.Check() {
+            @Override
+            public boolean accepts(int index, MemorySegment some) {
+                boolean good = firstBad(some, sums, sumsAt + index) < 0;
+                if (!good) metDamage.set(true);
+                return good;
+            }
+
+            @Override
+            public boolean mayBeOutdated() {
+                return plan.isUnpinned;
+            }
         };
         CheckedRead.Findings found;
         try {
@@ -94,6 +102,7 @@ public final class DataIo {
             // The only copy that can be good is out, and may never return.
             throw metDamage.get() ? reported(plan, first + Math.max(0, firstBad(blocks, sums, sumsAt)), e) : e;
         }
+        if (!found.accepted() && plan.isUnpinned) throw new DeviceException("the blocks may have been freed during the read");
         plan.copies = plan.copies.and(found);
         int bad = found.accepted() ? -1 : firstBad(blocks, sums, sumsAt);
         if (bad >= 0)
@@ -102,7 +111,7 @@ public final class DataIo {
     }
 
     private static DeviceException reported(DataPlan plan, long block, DeviceException why) {
-        if (plan.reportsDamage) plan.device().report(new BadBlock.OfFile(plan.ino, block * BLOCK, why.getMessage()));
+        if (plan.reportsDamage && !plan.isUnpinned) plan.device().report(new BadBlock.OfFile(plan.ino, block * BLOCK, why.getMessage()));
         return why;
     }
 

@@ -65,7 +65,10 @@ public final class DataPlan {
     /// The inode's fields as the plan saw them.
     long sizeSeen, zeroFrom, dataVersion, home;
     Object tenure;
+    /// See [ReadStamp].
+    long extentsSeq;
     private DataPin pin;
+    volatile boolean isUnpinned;
 
     /// Of a read: the online blocks in the order of the file, and the sums from the block with the first byte on.
     final List<Mapping> stored = new ArrayList<>();
@@ -182,10 +185,18 @@ public final class DataPlan {
         return pin.device();
     }
 
+    /// Gives up the lock and the blocks of a read that is under way on another thread. Its bytes then count only with a [ReadStamp].
+    /// Call it at most once, and before [#release].
+    public void unpin() {
+        isUnpinned = true;
+        pin.release();
+    }
+
     /// Ends the plan: what was freed meanwhile may go to other hands. Harmless when repeated.
     public void release() {
         if (pin != null) {
-            pin.release();
+            if (!isUnpinned) pin.release();
+            isUnpinned = false;
             pin = null;
         }
     }
@@ -199,6 +210,7 @@ public final class DataPlan {
         dataVersion = inode.dataVersion;
         home = inode.home;
         tenure = null;
+        extentsSeq = 0;
         bytes = 0;
         firstSums = null;
         copies = Findings.GOOD;

@@ -38,6 +38,7 @@ public final class FileData {
             var part = mapping.slice(Math.max(first, mapping.first()), Math.min(end, mapping.end()));
             if (part.offline()) throw part.absent(ino, part.first(), part.count(), mapping.end() - part.end());
             if (part.online()) plan.stored.add(part);
+            plan.extentsSeq = Math.max(plan.extentsSeq, walk.committedSeq() == 0 ? ReadStamp.UNCOMMITTED : walk.committedSeq());
         }
         if (plan.stored.isEmpty()) return;
         if (plan.bytes >= Disk.STREAM_READ_BYTES) Checksums.prefetch(tx, inode, first, end);

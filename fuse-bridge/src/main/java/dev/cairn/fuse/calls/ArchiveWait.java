@@ -38,14 +38,12 @@ final class ArchiveWait {
                 .setProgram(program.name()).setNice(program.nice()).setWaitedMillis(waited.toMillis());
         boolean mayBeBackground = buffer.opcode() == FuseProtocol.READ || buffer.opcode() == FuseProtocol.WRITE;
         if (mayBeBackground) calls.backgroundLimit.addWaiting(1);
-        Runnable pagesWaitNoMore = locksPages ? calls.coherence.pagesWait(buffer.node(), lockedPages(request)) : () -> {};
-        Runnable readWaitsNoMore = !readsPage ? () -> {} : calls.coherence.mappedFiles.readWaits(buffer.node(),
-                buffer.argU64(FuseProtocol.IO_OFFSET), buffer.argU32(FuseProtocol.IO_SIZE));
+        Runnable pagesWaitNoMore = readsPage ? request.exemptPages()
+                : locksPages ? calls.coherence.pagesWait(buffer.node(), lockedPages(request)) : () -> {};
         var answered = calls.ask(waiter, ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(waiter).setWait(wait)
                 .setSnapshotNr(snapshotNr)));
         if (readsPage && !program.name().isEmpty()) endWithProgram(calls, waiter, pid, answered);
         var answer = request.awaitOthers(answered);
-        readWaitsNoMore.run();
         pagesWaitNoMore.run();
         if (mayBeBackground) calls.backgroundLimit.addWaiting(-1);
         endIfInterrupted(request, readsPage);

@@ -126,6 +126,7 @@ public final class Calls implements RequestHandler {
     public final BlockingQueue<CommandRecord> commands = new ArrayBlockingQueue<>(256);
     final Counter checksumErrors;
     final Prefetcher prefetcher;
+    public final RunningReads runningReads = new RunningReads();
     /// Makes the call for one of Cairn's own ioctls.
     final Function<Request, Call> admin;
     /// The data device is on another machine: the first write finds out.

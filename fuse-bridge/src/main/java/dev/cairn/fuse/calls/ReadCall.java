@@ -6,6 +6,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.data.ReadStamp;
 import dev.cairn.filesystem.prefetch.Prefetcher;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.linux.Libc;
@@ -20,6 +21,10 @@ final class ReadCall implements Call {
     private final long ino, offset, size;
     private final boolean cached;
     private boolean planned;
+    /// Not null: the payload has bytes that came without a pin.
+    private ReadStamp unconfirmed;
+    /// A second transfer keeps its pin, or a file that keeps changing could never be read.
+    private boolean keepsPin;
 
     ReadCall(Request request) {
         this.request = request;
@@ -62,13 +67,32 @@ final class ReadCall implements Call {
         if (!planned) calls.accessTimes.read(request, OperationKind.READ, this::plan, _ -> notePlanned());
         // Several pages are read-ahead. Its failure reaches no program, and leaves neither zeros nor a wrong size behind.
         if (cached && offset > plan.fileBytes() && size > Libc.pageBytes()) throw Errno.ESTALE.failure();
+        boolean hasBytes = plan.bytes() == 0 || (unconfirmed != null && unconfirmed.isConfirmedBy(plan));
+        unconfirmed = null;
+        if (!hasBytes) transfer();
+        if (!planned) read();
+    }
+
+    private void transfer() {
+        DeviceException failure = null;
+        boolean hasBytes = false;
+        if (!keepsPin && plan.pin() != null) calls.runningReads.begin(request);
         try {
-            if (plan.bytes() > 0) calls.prefetcher.read(Prefetcher.LIVE, plan, request.buffer.payload(), request);
+            calls.prefetcher.read(Prefetcher.LIVE, plan, request.buffer.payload(), request);
+            hasBytes = true;
         } catch (DeviceException e) {
-            if (!request.readsAgainAfter(e)) throw calls.ioFailed(plan, "read", e);
-            planned = false;
-            read();
+            failure = e;
+        } finally {
+            if (calls.runningReads.end(request)) {
+                unconfirmed = hasBytes ? ReadStamp.of(plan) : null;
+                keepsPin = hasBytes || failure != null;
+                planned = false;
+                plan.release();
+            }
         }
+        if (failure == null || !planned) return;
+        if (!request.readsAgainAfter(failure)) throw calls.ioFailed(plan, "read", failure);
+        planned = false;
     }
 
     private DataPlan plan(ReadTx tx) {

@@ -20,6 +20,7 @@ import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.cache.Growth;
+import dev.cairn.fuse.cache.PageRange;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.fuse.transport.RequestHandler;
 import dev.cairn.fuse.wire.FuseProtocol;
@@ -508,6 +509,19 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
     /// Whether it goes through the kernel's cache.
     boolean locksPages() {
         return (buffer.opcode() == READ || buffer.opcode() == WRITE) && (buffer.argU32(IO_FLAGS) & IO_LOCK_OWNER) == 0;
+    }
+
+    /// Lets a lock go without waiting for the empty pages that this READ has locked. Run the result before the request's next attempt:
+    /// the pages must not be filled under a lock whose revocation has passed them over.
+    Runnable exemptPages() {
+        if (!locksPages()) return () -> {};
+        long offset = buffer.argU64(FuseProtocol.IO_OFFSET), bytes = buffer.argU32(FuseProtocol.IO_SIZE);
+        var ofSnapshots = calls.coherence.mappedFiles.readWaits(buffer.node(), offset, bytes);
+        var ofLocks = calls.coherence.pagesWait(buffer.node(), PageRange.of(offset, bytes));
+        return () -> {
+            ofLocks.run();
+            ofSnapshots.run();
+        };
     }
 
     /// Whether the kernel cannot drop the file's pages before this is answered. It holds all write-backs back during a truncation.

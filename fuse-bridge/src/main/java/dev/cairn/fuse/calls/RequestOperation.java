@@ -22,6 +22,8 @@ final class RequestOperation extends AwaitedOperation {
     private Consumer<Object> done;
     /// It is a buffered write, and has been paused for a snapshot.
     private boolean holdsPagesInPause;
+    /// See [Request#exemptPages], or null.
+    private Runnable exemption;
 
     RequestOperation(Request request, KillWatch.Watched watched) {
         this.request = request;
@@ -43,6 +45,7 @@ final class RequestOperation extends AwaitedOperation {
 
     @Override
     public void run(Tx tx) {
+        endExemption();
         if (request.hasYieldedTurn()) throw Errno.EAGAIN.failure();
         boolean closed = mustBeAnswered() && watched.close();
         if (isCancelled()) throw Errno.EINTR.failure();
@@ -99,9 +102,22 @@ final class RequestOperation extends AwaitedOperation {
 
     @Override
     protected void end(Errno outcome) {
+        endExemption();
         if (holdsPagesInPause) request.calls.coherence.mappedFiles.writeResumed(request.buffer.node());
         holdsPagesInPause = false;
         super.end(outcome);
+    }
+
+    @Override
+    public boolean yieldLocks() {
+        if (request.buffer.opcode() != FuseProtocol.READ) return !locksPages();
+        if (exemption == null) exemption = request.exemptPages();
+        return true;
+    }
+
+    private void endExemption() {
+        if (exemption != null) exemption.run();
+        exemption = null;
     }
 
     @Override

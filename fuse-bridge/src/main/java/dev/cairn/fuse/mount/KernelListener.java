@@ -49,6 +49,11 @@ public abstract class KernelListener implements MountListener {
     }
 
     @Override
+    public final void othersWait() {
+        if (calls != null) calls.runningReads.unpinAll();
+    }
+
+    @Override
     public final void leaseOver() {
         if (kernel != null) kernel.leaseOver();
     }

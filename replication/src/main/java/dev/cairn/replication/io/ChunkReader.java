@@ -259,6 +259,9 @@ final class ChunkReader {
             if (reads.isStale()) {
                 return null;
             }
+            if (read.check().mayBeOutdated()) {
+                return Findings.BAD;
+            }
             var copies = new CopyComparison(read, firstIndex, piece, space.blockBytes());
             copies.add(reads.answers());
             reads.unreadable().forEach(copies::addUnreadable);

@@ -14,6 +14,11 @@ public interface Cursor {
     /// The value; not to be changed.
     byte[] value();
 
+    /// The item's seq if it is committed. 0 if it is not, or if this cursor cannot tell.
+    default long committedSeq() {
+        return 0;
+    }
+
     /// Makes this cursor pass damage instead of failing. Call it before the first [#next].
     default Cursor withLost() {
         return this;

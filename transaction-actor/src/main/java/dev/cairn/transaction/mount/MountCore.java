@@ -209,6 +209,7 @@ public final class MountCore {
             registration.registerAgain(programLocks.held());
             cuts.end();
         }
+        if (message.hasPassSeqs() || message.hasCutStep()) settings.listener().othersWait();
         switch (message.getBodyCase()) {
             case REPLY -> replied(message.getReply());
             case MANIFEST_DELTA -> {

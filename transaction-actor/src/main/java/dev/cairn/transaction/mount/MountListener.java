@@ -21,6 +21,9 @@ public interface MountListener {
     /// @param then to be run when it has been, on any thread: only then the lock goes
     void revoked(long first, long last, boolean keepsReading, Runnable then);
 
+    /// Another mount waits for a lock or a commit of this one, so reads that are under way should give up their pins.
+    default void othersWait() {}
+
     /// The mount goes on as a new one, without what it had not committed. No operation runs on the new mount before this returns.
     void lost(Loss loss);
 

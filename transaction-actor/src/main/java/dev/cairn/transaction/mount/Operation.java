@@ -84,4 +84,10 @@ public abstract non-sealed class Operation implements MountEvent {
     public boolean expectsFreedBlocks() {
         return false;
     }
+
+    /// The operation only reads, and has waited long for metadata under a lock that another mount wants. Returns whether it can do
+    /// without its locks until its next attempt.
+    public boolean yieldLocks() {
+        return true;
+    }
 }

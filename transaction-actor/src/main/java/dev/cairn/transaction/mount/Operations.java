@@ -36,6 +36,10 @@ final class Operations {
     private static final Logger log = LoggerFactory.getLogger(Operations.class);
     /// An operation gets EIO when its blocks could be neither read nor salvaged with so many manifests in turn.
     private static final int STALE_MANIFESTS_MAX = 8;
+    /// Metadata that takes longer is waiting behind a stream on a slow link.
+    private static final Duration YIELDS_AFTER = Duration.ofMillis(200);
+    /// Each writer's commit may bring further blocks to fetch, so an operation has to keep its locks in the end.
+    private static final int YIELDS_MAX = 8;
     private static final Duration DELETION_WAIT = Duration.ofMillis(10);
 
     private final CoordinatorMeters meters;
@@ -429,6 +433,21 @@ final class Operations {
     boolean isKeptByWaiter(Lock lock) {
         return waitingForLock.values().stream().flatMap(List::stream).map(Parked::lacking)
                 .anyMatch(lacking -> lacking.keeps(lock) || lacking.locksAhead.contains(lock.id));
+    }
+
+    /// See [Operation#yieldLocks].
+    void yieldLock(Lock wanted) {
+        for (var waiter : waits.lacking(Kind.BLOCKS)) {
+            var operation = waiter.operation();
+            if (operation.hold() == Operation.Hold.READ && operation.lockHold() == null && waiter.lacking().keeps(wanted)
+                    && effects.nowNanos - waiter.sinceNanos() >= YIELDS_AFTER.toNanos() && waiter.lacking().yields++ < YIELDS_MAX
+                    && operation.yieldLocks())
+                waiter.lacking().keepLocks(List.of(), Long.MIN_VALUE, transactions.whenFree);
+        }
+    }
+
+    boolean isClosed() {
+        return over;
     }
 
     List<Parked> waitingFor(Lock lock, Predicate<Operation> which) {

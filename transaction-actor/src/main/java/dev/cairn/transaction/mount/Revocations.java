@@ -29,6 +29,9 @@ import java.util.function.Consumer;
 final class Revocations {
     private static final Duration PAGES_DROPPED_WITHIN = Duration.ofNanos(500_000);
 
+    /// Most hand-overs are quicker, and disturb no read.
+    private static final Duration READS_YIELD_AFTER = Duration.ofMillis(50);
+
     private static final int IDLE_GOING_MAX = 32;
 
     private final MountSettings settings;
@@ -41,6 +44,7 @@ final class Revocations {
     /// Locks that are too many, to be given back one after the other, and how many of them are going: the kernel is told of each.
     private final ArrayDeque<Lock> idle = new ArrayDeque<>();
     private int idleGoing;
+    private boolean watchesSlowReads;
 
     Revocations(MountSettings settings, Effects effects, Transactions transactions, LockRequests requests, Commits commits, Operations operations) {
         this.settings = settings;
@@ -63,9 +67,23 @@ final class Revocations {
         }
         // Now somebody waits for it.
         if (lock.idle) noLongerIdle(lock);
-        if (transactions.locks.revoke(revoke) == null) return;
-        wanted.put(lock, effects.nowNanos);
-        giveBack(lock);
+        if (transactions.locks.revoke(revoke) != null) {
+            wanted.put(lock, effects.nowNanos);
+            giveBack(lock);
+        }
+        watchSlowReads();
+    }
+
+    private void watchSlowReads() {
+        if (watchesSlowReads || wanted.isEmpty() || operations.isClosed()) return;
+        watchesSlowReads = true;
+        effects.after(READS_YIELD_AFTER, () -> {
+            watchesSlowReads = false;
+            var late = wanted.keySet().stream().filter(lock -> effects.nowNanos - wanted.get(lock) >= READS_YIELD_AFTER.toNanos()).toList();
+            if (!late.isEmpty()) settings.listener().othersWait();
+            late.forEach(operations::yieldLock);
+            watchSlowReads();
+        });
     }
 
     /// The server has room for so many locks of this mount.

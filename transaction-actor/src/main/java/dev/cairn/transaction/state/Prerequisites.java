@@ -64,6 +64,8 @@ public final class Prerequisites {
     public ServerReply answer;
     /// How many manifests were asked for in turn because blocks were stale.
     public int staleManifests;
+    /// How often the operation has given its locks up for another mount.
+    public int yields;
     /// Selections that an attempt could not finish; null: none.
     private Map<Selection, Selection.Progress> selections;
 
@@ -109,6 +111,7 @@ public final class Prerequisites {
         slowedDown = false;
         looksAhead = false;
         staleManifests = 0;
+        yields = 0;
         horizon = 0;
         answer = null;
     }

@@ -122,4 +122,9 @@ public final class MergedCursor implements Cursor {
         if (lost()) throw loss;
         return from == RUNS ? runs.value() : tables[from].valueOf(references[from]);
     }
+
+    @Override
+    public long committedSeq() {
+        return from == RUNS ? runs.seq() : 0;
+    }
 }
