@@ -24,11 +24,6 @@ public final class DutyCycle {
         repaidAtNanos = nowNanos + Math.max(repaidAtNanos - nowNanos, -usedNanos) + usedNanos * PERIOD_PER_USE;
     }
 
-    /// Whether more than half of the burst is used up.
-    public boolean isHalfUsed(long nowNanos) {
-        return repaidAtNanos - nowNanos > debtNanosMax / 2;
-    }
-
     /// For how long there must be no further use; zero if the limit is not exceeded.
     public Duration rest(long nowNanos) {
         return Duration.ofNanos(Math.max(0, repaidAtNanos - nowNanos - debtNanosMax));

@@ -16,6 +16,7 @@ import dev.cairn.proto.ExchangeSummaries;
 import dev.cairn.proto.Farewell;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileUse;
+import dev.cairn.proto.FilesRead;
 import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.GetSnapshots;
@@ -103,6 +104,8 @@ public final class ReaderFilter {
             fields(ReleaseLocks.getDescriptor(), "locks"),
             fields(ReleaseLock.getDescriptor(), "name keep seq"),
             fields(FindUsers.getDescriptor(), "inos"),
+            fields(ServerRequest.getDescriptor(), "files_read"),
+            fields(FilesRead.getDescriptor(), "inos"),
             fields(InUse.getDescriptor(), "question inos"),
             fields(LockFile.getDescriptor(), "kind lock waiter reclaim wants_delegation returned checked"),
             fields(LockCheck.getDescriptor(), "ino rid request_nr"),
@@ -214,6 +217,7 @@ public final class ReaderFilter {
             case RELEASE_LOCKS -> request.getReleaseLocks().getLocksList().stream().allMatch(lock -> onlyReads(lock.getKeep()));
             case PARK -> request.getPark().getStep() != Park.Step.UNRECOGNIZED && request.getPark().getLockedInosCount() <= ENTRIES_MAX;
             case FIND_USERS -> request.getFindUsers().getInosCount() <= ENTRIES_MAX;
+            case FILES_READ -> request.getFilesRead().getInosCount() <= ENTRIES_MAX;
             case IN_USE -> request.getInUse().getInosCount() <= ENTRIES_MAX;
             case LOCK_FILE -> isSound(request.getLockFile());
             case AWAIT_CONTENTS -> isSound(request.getAwaitContents().getWait());
@@ -262,7 +266,7 @@ public final class ReaderFilter {
         return (long) request.getSerializedSize() / BYTES_PER_TOKEN + switch (request.getBodyCase()) {
             case PARK -> 10_000;
             case MANAGE_COPIES -> request.getManageCopies().getWantsUsage() ? 10_000 : 500;
-            case REGISTER_MOUNT, GET_MOUNTS -> 1000;
+            case REGISTER_MOUNT, FILES_READ, GET_MOUNTS -> 1000;
             case FOLLOW_MAP -> request.getFollowMap().getWantsMap() ? 1000 : 10;
             case GET_SNAPSHOTS -> request.getGetSnapshots().getSizes() || request.getGetSnapshots().getManifest() ? 200 : 5;
             case GET_MANIFEST -> 200;

@@ -150,6 +150,26 @@ public final class Attributes {
         return inode.atimeSec < sec || inode.atimeSec == sec && inode.atimeNsec <= nsec;
     }
 
+    /// Whether a read on a read-only mount should move the access time. That takes the lock from all mounts, so it is only for files
+    /// that a tier may release: those have a hidden place in an index. A young file is due sooner, because it may be released soon.
+    public static boolean accessDueForTier(ReadTx tx, long ino, long nowSeconds) {
+        tx.lockToRead(ino);
+        var inode = Inodes.loadOrNull(tx, ino);
+        return inode != null && inode.isRegular() && inode.xattrs > 0
+                && nowSeconds - inode.atimeSec >= Math.clamp((nowSeconds - inode.crtimeSec) / 4, 1, DAY_SECONDS)
+                && Xattrs.notes(tx, inode).stream().anyMatch(note -> note.tags().position() != null);
+    }
+
+    /// As [#noteAccess], for a read on a read-only mount. Returns whether the time has moved.
+    public static boolean noteAccessForTier(Tx tx, long ino, Time now) {
+        if (!accessDueForTier(tx, ino, now.sec()) || tx.space().getMetadata().getFree() == 0) return false;
+        tx.lockInode(ino, LockMode.WRITE);
+        var inode = Inodes.load(tx, ino);
+        inode.atime(now);
+        Inodes.storeUnchanged(tx, inode);
+        return true;
+    }
+
     /// Sets atime. That is no change of the inode: ctime and meta_seq stay, so archives do not look again at a file that was only read.
     public static void noteAccess(Tx tx, long ino, Time now) {
         tx.lockInode(ino, LockMode.WRITE);

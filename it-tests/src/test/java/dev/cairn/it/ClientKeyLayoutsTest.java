@@ -1,13 +1,17 @@
 package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.it.OwnedCluster.Machine;
 import dev.cairn.it.posix.Posix;
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -85,20 +89,24 @@ class ClientKeyLayoutsTest {
     }
 
     @Test
-    void an_evicted_reader_says_why_it_waits() throws IOException {
+    void a_contested_file_lock_ends_alone() throws IOException {
         a.found("--device", a.disk("disk", 256 << 20));
         mountReader(List.of(a));
-        // The holder must not close the file before its mount is back, or has ended.
-        var holder = new ProcessBuilder("flock", "-Fs", reader.mount.resolve("large").toString(), "sh", "-c", "echo; exec cat").start();
-        try {
-            assertThat(holder.getInputStream().read()).isEqualTo('\n');
-            TestVolume.run(WITHIN, Map.of(), "flock", a.mount.resolve("large").toString(), "true").orFail();
-            Scratch.eventually(() -> assertThat(reader.status()).contains("its client key has kept others waiting")
-                    .doesNotContain("start the slots"));
-            assertThat(keys()).contains("evictions for keeping others waiting: 1");
-        } finally {
-            reader.kill();
-            holder.destroy();
+        Files.writeString(a.mount.resolve("other"), "other");
+        try (var contested = FileChannel.open(reader.mount.resolve("large")); var other = FileChannel.open(reader.mount.resolve("other"))) {
+            for (var file : List.of(contested, other)) {
+                assertThat(file.lock(0, Long.MAX_VALUE, true).isShared()).isTrue();
+                assertThat(file.read(ByteBuffer.allocate(1), 0)).isOne();
+            }
+            TestVolume.run(WITHIN, Map.of(), "python3", "-c", "import fcntl, sys; fcntl.lockf(open(sys.argv[1], 'r+'), fcntl.LOCK_EX)",
+                    a.mount.resolve("large").toString()).orFail();
+            assertThatIOException().as("cached pages too").isThrownBy(() -> contested.read(ByteBuffer.allocate(1), 0));
+            assertThat(other.read(ByteBuffer.allocate(1), 0)).isOne();
+            try (var rival = FileChannel.open(a.mount.resolve("other"), StandardOpenOption.WRITE)) {
+                assertThat(rival.tryLock()).isNull();
+            }
+            assertReaderWorks();
+            assertThat(keys()).doesNotContain("evictions");
         }
     }
 

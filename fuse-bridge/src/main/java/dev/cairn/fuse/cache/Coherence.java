@@ -2,6 +2,7 @@ package dev.cairn.fuse.cache;
 
 import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.transport.KernelCache;
+import dev.cairn.transaction.GroupFilter;
 import dev.cairn.util.Threads;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -196,6 +197,16 @@ public final class Coherence {
         var used = Arrays.stream(inos).filter(ino -> !known.unlinked(ino) && !abandonIfUnused(ino)).toArray();
         for (long ino : used) unlinkedElsewhere(ino);
         return LongStream.concat(Arrays.stream(used), Arrays.stream(inos).filter(reclaimer::keeps)).distinct().toArray();
+    }
+
+    /// On another thread, because the kernel may know millions of inodes.
+    public void findUsedGroups(Consumer<GroupFilter> then) {
+        tell(() -> {
+            var groups = new GroupFilter();
+            reclaimer.forEachKept(groups::addInode);
+            known.forEachInPart(0, 1, groups::addInode);
+            then.accept(groups);
+        });
     }
 
     /// The kernel knows an inode, but not that its last name has gone: it would keep it after the last close, for as long as there is

@@ -139,6 +139,10 @@ public final class Reclaimer {
         kept.add(ino);
     }
 
+    void forEachKept(LongConsumer each) {
+        kept.forEach(each::accept);
+    }
+
     boolean keeps(long ino) {
         return kept.contains(ino);
     }

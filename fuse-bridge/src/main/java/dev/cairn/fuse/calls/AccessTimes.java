@@ -24,7 +24,7 @@ final class AccessTimes {
 
     private final String mount;
     private final Calls.Mounted mounted;
-    private volatile boolean ofFiles, ofDirectories;
+    private volatile boolean ofFiles, ofDirectories, reports;
     private volatile long lookedAt = System.nanoTime() - VALID_NANOS - 1;
     /// The time of the latest look whose renewal has begun.
     private final AtomicLong renewed = new AtomicLong(lookedAt);
@@ -38,6 +38,7 @@ final class AccessTimes {
 
     private void take(Set<String> options) {
         ofFiles = !options.contains("ro") && !options.contains("noatime");
+        reports = options.contains("ro") && !options.contains("noatime");
         ofDirectories = ofFiles && !options.contains("nodiratime");
     }
 
@@ -64,6 +65,11 @@ final class AccessTimes {
         // The kernel knows that a read may move the time, but not that a copy may.
         if (kind == OperationKind.PLAN_COPY) request.calls.kernelCache.attributesChanged(ino);
         return request.run(kind, attempt, done);
+    }
+
+    /// Within an attempt that reads a file: see [ReadReports].
+    void report(Request request, ReadTx tx, int openFlags) {
+        if (reports && (openFlags & O_NOATIME) == 0 && !request.isInSnapshot()) request.calls.readReports.read(tx, request.buffer.node());
     }
 
     private boolean moves(Request request) {

@@ -120,6 +120,7 @@ public final class Calls implements RequestHandler {
     public final Reclaimer reclaimer;
     final RecallFiles recallFiles;
     public final LentStandIns lentStandIns;
+    public final ReadReports readReports;
     public final Coherence coherence;
     public final Losses losses;
     /// The commands that have reported a change, until the node takes them for its events.
@@ -177,6 +178,7 @@ public final class Calls implements RequestHandler {
         lentStandIns = new LentStandIns(client, reclaimer);
         losses = new Losses(settings.mount(), handles, lockOwners, registry);
         coherence = new Coherence(known, handles, kernelCache, reclaimer, new Growth(submitter));
+        readReports = new ReadReports(client, reclaimer, coherence::tellLate);
         coherence.keepPruning();
     }
 
@@ -298,6 +300,7 @@ public final class Calls implements RequestHandler {
     /// @return false when somebody may still use the connection
     public boolean end(boolean answered, Duration timeout) throws InterruptedException {
         prefetcher.close();
+        readReports.send();
         for (long ino : known.drainUnlinked()) reclaimer.delete(ino);
         if (answered) recallFiles.deleteAll();
         lentStandIns.deleteAll();

@@ -89,6 +89,7 @@ record LockCall(Request request, CompletableFuture<FileLockAnswer> answered, Fil
             case HELD -> Errno.EAGAIN;
             case DEADLOCK -> Errno.EDEADLK;
             case STOPPED -> Errno.EINTR;
+            case TOO_MANY -> Errno.ENOLCK;
             case UNRECOGNIZED -> Errno.EIO;
         };
         if (refusal != null) throw refusal.failure();

@@ -31,7 +31,7 @@ final class LossCheck {
 
     /// Throws EIO if the request must not go on.
     void beforeAttempt() {
-        if (losses.count() == 0) return;
+        if (losses.count() == 0 && !losses.hasLostLocks()) return;
         requireChangesKept();
         boolean copies = buffer.opcode() == FuseProtocol.COPY_FILE_RANGE || buffer.opcode() == FuseProtocol.COPY_FILE_RANGE_64;
         // Nothing tells whose stores a page has, so no mapping of the file may change it while one belongs to a former lock holder.

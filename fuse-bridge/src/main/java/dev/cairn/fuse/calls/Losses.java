@@ -2,6 +2,7 @@ package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.Keys;
 import dev.cairn.fuse.cache.FileHandles;
+import dev.cairn.proto.FileLock;
 import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.mount.Loss;
 import io.micrometer.core.instrument.Counter;
@@ -9,6 +10,7 @@ import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -87,6 +89,15 @@ public final class Losses {
         untoldToSyncfs.set(true);
         LOG.error("{}: uncommitted changes are lost: {}; 'cairn ino-path INO DIR' names those that still exist",
                     mount, list(inos, INODES_IN_LOG));
+    }
+
+    /// The mount goes on, but without these locks.
+    public void recordRevoked(List<FileLock> locks) {
+        recordLocks(new Loss("a writer has waited for them", List.of(), locks));
+    }
+
+    boolean hasLostLocks() {
+        return !unlockedHandles.isEmpty();
     }
 
     private void recordLocks(Loss loss) {

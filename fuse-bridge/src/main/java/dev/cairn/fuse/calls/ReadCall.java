@@ -8,6 +8,7 @@ import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.data.ReadStamp;
 import dev.cairn.filesystem.prefetch.Prefetcher;
+import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
@@ -96,6 +97,7 @@ final class ReadCall implements Call {
     }
 
     private DataPlan plan(ReadTx tx) {
+        calls.accessTimes.report(request, tx, request.buffer.argU32(FuseProtocol.IO_OPEN_FLAGS));
         FileData.planRead(tx, ino, offset, size, plan);
         return plan;
     }

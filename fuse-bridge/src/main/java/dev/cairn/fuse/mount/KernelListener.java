@@ -4,9 +4,11 @@ import dev.cairn.filesystem.Keys;
 import dev.cairn.fuse.cache.Coherence;
 import dev.cairn.fuse.calls.Calls;
 import dev.cairn.proto.AskActivity;
+import dev.cairn.proto.FileLock;
 import dev.cairn.proto.LendStandIn;
 import dev.cairn.proto.LockUse;
 import dev.cairn.proto.MountActivity;
+import dev.cairn.transaction.GroupFilter;
 import dev.cairn.transaction.mount.Loss;
 import dev.cairn.transaction.mount.MountListener;
 import java.util.List;
@@ -61,6 +63,24 @@ public abstract class KernelListener implements MountListener {
     @Override
     public final long[] inUse(long[] inos) {
         return kernel == null ? NONE : kernel.inUse(inos);
+    }
+
+    @Override
+    public final void findUsedGroups(Consumer<GroupFilter> then) {
+        if (kernel != null) kernel.findUsedGroups(then);
+    }
+
+    @Override
+    public final void fileLocksRevoked(List<FileLock> locks) {
+        if (kernel == null) return;
+        calls.losses.recordRevoked(locks);
+        // Otherwise the kernel would answer reads from its cache.
+        locks.forEach(lock -> calls.kernelCache.attributesChanged(lock.getIno()));
+    }
+
+    @Override
+    public final void readElsewhere(List<Long> inos) {
+        if (calls != null) calls.readReports.heard(inos);
     }
 
     @Override

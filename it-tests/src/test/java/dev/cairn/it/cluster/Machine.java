@@ -35,6 +35,7 @@ import dev.cairn.replication.io.Waiting;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.GroupFilter;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.CommitWriter;
@@ -475,6 +476,13 @@ final class Machine extends Cluster.Process implements MountListener {
         var used = Arrays.stream(inos).filter(kernel::knows).toArray();
         for (long ino : used) kernel.unlinked.add(ino);
         return used;
+    }
+
+    @Override
+    public void findUsedGroups(Consumer<GroupFilter> then) {
+        var groups = new GroupFilter();
+        kernel.all().forEach(groups::addInode);
+        then.accept(groups);
     }
 
     @Override

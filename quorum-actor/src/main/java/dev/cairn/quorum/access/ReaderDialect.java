@@ -41,7 +41,7 @@ final class ReaderDialect {
             return message;
         }
         // A refusal by the filter belongs to no server's term, so a mount would not look at it.
-        if (message.getTerm() == 0 && message.getReply().hasRefused()) {
+        if (message.getTerm() == 0 && message.getReply().hasRefused() && message.getReply().getRequestNr() != 0) {
             LOG.warn(message.getReply().getRefused().getWhy());
         }
         var own = message.toBuilder().setRid(ownRid);

@@ -152,6 +152,16 @@ final class FileLockClient {
         }
     }
 
+    /// Ends the locks that keep a writer from `wanted`. Their programs lose them before the server can pass them on.
+    void revoke(FileLock wanted, Consumer<List<FileLock>> lost) {
+        var contested = locks.inTheWay(wanted);
+        lost.accept(contested);
+        for (var lock : contested) {
+            locks.unlock(lock);
+            send(LockFile.newBuilder().setKind(LockFile.Kind.UNLOCK).setLock(lock).build(), FIRST_PAUSE, _ -> {});
+        }
+    }
+
     /// The mount also returns a delegation that it has never heard of, unless its grant may still come.
     void giveBack(long ino, long requestNr) {
         if (session.find(request -> request.getRequestNr() == requestNr

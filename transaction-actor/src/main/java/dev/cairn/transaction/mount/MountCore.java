@@ -118,6 +118,7 @@ public final class MountCore {
             case MountEvent.ListFileLocks(var then) -> then.accept(programLocks.held());
             case MountEvent.Ask(var body, var then) -> session.await(body.toBuilder(),
                     body.getFindUsers().hasGrew() ? revocations.busyUntil(body.getFindUsers().getGrew().getIno(), then) : then);
+            case MountEvent.Tell(var body) -> session.tell(body.toBuilder());
             case MountEvent.StopWaiting(long waiter) -> {
                 if (failure == null) programLocks.stopWaiting(waiter);
             }
@@ -234,6 +235,8 @@ public final class MountCore {
             case CHECK_LOCKS -> programLocks.check(message.getCheckLocks(), settings.listener()::awaitReleases);
             case ASK_ACTIVITY -> settings.listener().describeActivity(message.getAskActivity(), programLocks.uses(),
                     answer -> effects.later(() -> session.tell(ServerRequest.newBuilder().setMountActivity(answer))));
+            case REVOKE_FILE_LOCKS -> programLocks.revoke(message.getRevokeFileLocks(), settings.listener()::fileLocksRevoked);
+            case FILES_READ -> settings.listener().readElsewhere(message.getFilesRead().getInosList());
             case REAP_ORPHANS -> settings.listener().reapOrphans();
             case LEND_STAND_IN -> {
                 if (active()) settings.listener().lendStandIn(message.getLendStandIn());

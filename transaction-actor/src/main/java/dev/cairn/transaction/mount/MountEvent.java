@@ -16,7 +16,7 @@ import java.util.function.Consumer;
 
 /// Everything that can happen to a [MountCore]: what its users ask, what the server says,
 /// and the end of what a [MountEffect] has begun.
-public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEvent.FindUsers, MountEvent.FileLocking, MountEvent.Ask,
+public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEvent.FindUsers, MountEvent.FileLocking, MountEvent.Ask, MountEvent.Tell,
         MountEvent.StopWaiting, MountEvent.Cancel, MountEvent.Stop, MountEvent.Start, MountEvent.Connected, MountEvent.Heard,
         MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.FromAllocator,
         MountEvent.CopyEnded, MountEvent.Resume, MountEvent.Broken, MountEvent.HoldChanges, MountEvent.ListFileLocks {
@@ -36,6 +36,9 @@ public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEv
     ///
     /// @param body a request with only its body set
     record Ask(ServerRequest body, Consumer<ServerReply> then) implements MountEvent {}
+
+    /// A request that gets no answer, and may be lost.
+    record Tell(ServerRequest body) implements MountEvent {}
 
     /// See [LockFile#getWaiter].
     record StopWaiting(long waiter) implements MountEvent {}

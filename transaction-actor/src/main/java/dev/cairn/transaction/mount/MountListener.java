@@ -1,9 +1,11 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.proto.AskActivity;
+import dev.cairn.proto.FileLock;
 import dev.cairn.proto.LendStandIn;
 import dev.cairn.proto.LockUse;
 import dev.cairn.proto.MountActivity;
+import dev.cairn.transaction.GroupFilter;
 import java.util.List;
 import java.util.function.Consumer;
 
@@ -32,6 +34,17 @@ public interface MountListener {
 
     /// Which of these inodes, none of which has a name, somebody uses here. The mount deletes them when that ends.
     long[] inUse(long[] inos);
+
+    /// Finds the groups of all inodes that [#inUse] could name now.
+    ///
+    /// @param then runs on any thread, or never if the mount cannot tell yet
+    default void findUsedGroups(Consumer<GroupFilter> then) {}
+
+    /// A writer has waited too long for these locks of this read-only client. They end when this returns.
+    default void fileLocksRevoked(List<FileLock> locks) {}
+
+    /// See [dev.cairn.proto.FilesRead].
+    default void readElsewhere(List<Long> inos) {}
 
     default boolean isOpenForWriting(long ino) {
         return false;

@@ -37,7 +37,8 @@ final class OpenFiles {
         var listener = settings.listener();
         Consumer<long[]> later = inos -> effects.later(() -> answer(ask, inos));
         long written = ask.getWrittenIno();
-        if (ask.hasGrew()) listener.grew(ask.getGrew().getIno(), ask.getGrew().getSize(), later);
+        if (ask.getWantsGroups()) listener.findUsedGroups(groups -> later.accept(groups.words()));
+        else if (ask.hasGrew()) listener.grew(ask.getGrew().getIno(), ask.getGrew().getSize(), later);
         else if (ask.getWriteBackInosCount() > 0) listener.writeBackFiles(array(ask.getWriteBackInosList()), later);
         else if (written != 0) answer(ask, listener.isOpenForWriting(written) ? new long[] {written} : new long[0]);
         else answer(ask, listener.inUse(array(ask.getInosList())));

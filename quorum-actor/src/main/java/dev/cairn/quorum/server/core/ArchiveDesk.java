@@ -394,6 +394,19 @@ final class ArchiveDesk {
         return new Waits(count, Duration.ofNanos(longest));
     }
 
+    /// Makes room by forgetting the calls that have had their answer. One that asks again is only told to look once more.
+    void forgetAnswered(LongPredicate rids) {
+        waiters.values().removeIf(waiter -> !waiter.waits() && rids.test(waiter.id.rid));
+    }
+
+    boolean hasWaiter(long rid, long number) {
+        return waiters.containsKey(new WaiterId(rid, number));
+    }
+
+    boolean hasQuestion(long rid, long requestNr) {
+        return questions.stream().anyMatch(asked -> asked.getRid() == rid && asked.getRequestNr() == requestNr);
+    }
+
     int waiterCount(LongPredicate rids) {
         return (int) waiters.keySet().stream().filter(id -> rids.test(id.rid)).count();
     }

@@ -62,7 +62,7 @@ final class ClientKeyDesk {
         order.getLinksList().forEach(link -> reportedNanos.put(link, nowNanos));
         var report = ClientsReport.newBuilder();
         if (!order.hasKnownVersion()) {
-            report.addAllClients(rows(nowNanos));
+            report.addAllClients(rows());
         } else if (order.getKnownVersion() == keys.version()) {
             report.getTableBuilder().setVersion(keys.version());
         } else {
@@ -113,7 +113,7 @@ final class ClientKeyDesk {
         reportedNanos.values().removeIf(reported -> nowNanos - reported > LINK_SHOWN_FOR.toNanos());
     }
 
-    List<ClientRow> rows(long nowNanos) {
+    List<ClientRow> rows() {
         var addresses = reportedNanos.keySet().stream()
                 .collect(Collectors.groupingBy(ClientLink::getKeyId, Collectors.mapping(ClientLink::getAddress, Collectors.toList())));
         var nodes = state.mounts().values().stream().filter(mount -> mount.isReader).collect(Collectors.groupingBy(
@@ -123,8 +123,7 @@ final class ClientKeyDesk {
                 .map(key -> ClientRow.newBuilder().setName(key.getName()).setAccess("read-only").setCreatedSec(key.getCreatedSec())
                         .addAllAddresses(addresses.getOrDefault(key.getId(), List.of()).stream().sorted().toList())
                         .addAllNodes(nodes.getOrDefault(ReaderFilter.rid(key.getId(), 0), List.of()).stream().distinct().sorted().toList())
-                        .setEvictions(readers.evictions(key.getId())).setPaced(readers.isPaced(key.getId()))
-                        .setSuspendedSeconds((int) Math.ceilDiv(readers.suspension(key.getId(), nowNanos).toMillis(), 1000)).build())
+                        .setEvictions(readers.evictions(key.getId())).build())
                 .toList();
     }
 }

@@ -43,6 +43,8 @@ final class FileLockDesk {
     /// Requests of any kind that wait for the end of a parking, a delegation or a check, in the order in which they came.
     private final Map<Waiter, LockFile> deferred = new LinkedHashMap<>();
     private final Predicate<FileLock> reserved;
+    /// See [#holdBack].
+    private Predicate<FileLock> heldBack = _ -> false;
 
     /// @param reserved see [ParkingDesk#reserves]
     FileLockDesk(Predicate<FileLock> reserved) {
@@ -99,7 +101,7 @@ final class FileLockDesk {
             return;
         }
         if (waiters.stream().anyMatch(waiter -> waiter.rid == rid && waiter.requestNr == requestNr)) return;
-        if (reserved.test(wanted)) {
+        if (reserved.test(wanted) || heldBack.test(wanted)) {
             // The successor gets the locks, and the closes of the pause.
             checks.end(asker.check());
             deferred.put(asker, request);
@@ -222,6 +224,15 @@ final class FileLockDesk {
 
     // ---- for ReaderDesk
 
+    /// Requests for these locks wait for an [#askAgain].
+    void holdBack(Predicate<FileLock> locks) {
+        heldBack = locks;
+    }
+
+    boolean isQueued(long rid, long requestNr) {
+        return Stream.concat(waiters.stream(), deferred.keySet().stream()).anyMatch(one -> one.rid == rid && one.requestNr == requestNr);
+    }
+
     List<FileLock> inTheWay(FileLock wanted) {
         return held.inTheWay(wanted);
     }
@@ -231,10 +242,9 @@ final class FileLockDesk {
         waiters.forEach(waiter -> visitor.accept(waiter, waiter.wanted));
     }
 
-    /// Visits each recall and each check with the mount that has yet to answer it.
-    void forEachUnanswered(ObjLongConsumer<Object> visitor) {
+    /// Visits the inode of each recalled delegation with the mount that has yet to return it.
+    void forEachRecalled(ObjLongConsumer<Long> visitor) {
         delegations.forEachRecalled(visitor);
-        checks.forEachUnanswered(visitor);
     }
 
     /// The locks and delegations of these mounts.

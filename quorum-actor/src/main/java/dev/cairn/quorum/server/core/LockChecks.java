@@ -10,7 +10,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.function.ObjLongConsumer;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
 
@@ -63,10 +62,6 @@ final class LockChecks {
 
     private static void send(DecisionDraft draft, LockCheck check, Awaited awaited) {
         awaited.rids.forEach(rid -> draft.send(rid, ServerMessage.newBuilder().setCheckLocks(check)));
-    }
-
-    void forEachUnanswered(ObjLongConsumer<Object> visitor) {
-        checks.forEach((check, awaited) -> awaited.rids.forEach(rid -> visitor.accept(check, rid)));
     }
 
     /// The mount is gone.

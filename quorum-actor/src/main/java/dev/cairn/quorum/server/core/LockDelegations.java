@@ -88,8 +88,8 @@ final class LockDelegations {
     }
 
     /// Visits each recalled delegation with the mount that has yet to return it.
-    void forEachRecalled(ObjLongConsumer<Object> visitor) {
-        recalled.stream().map(holders::get).forEach(holder -> visitor.accept(holder, holder.rid));
+    void forEachRecalled(ObjLongConsumer<Long> visitor) {
+        recalled.forEach(ino -> visitor.accept(ino, holders.get(ino).rid));
     }
 
     int count(LongPredicate rids) {

@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongPredicate;
@@ -85,6 +86,7 @@ final class LockTable {
     private final LongSupplier seqs;
     private final BooleanSupplier alone;
     private final LongPredicate isReader;
+    private BiConsumer<Long, Long> groupHeld = (_, _) -> {};
     private final TreeMap<Id, Lock> locks = new TreeMap<>();
     /// Has all locks with unanswered revokes, so that no tick has to go through the others.
     private final TreeMap<Id, Lock> revoking = new TreeMap<>();
@@ -103,6 +105,16 @@ final class LockTable {
         this.alone = alone;
     }
 
+    /// The listener gets the rid and the group of each new holder. It hears of a fresh group only when somebody names that.
+    void onGroupHeld(BiConsumer<Long, Long> listener) {
+        groupHeld = listener;
+    }
+
+    private void hold(Lock lock, long rid, Holder holder) {
+        lock.holders.put(rid, holder);
+        if (lock.name.getKind() == LockName.Kind.INODE_GROUP) groupHeld.accept(rid, lock.name.getGroup());
+    }
+
     // ---- a new term
 
     void expect(Collection<Long> rids) {
@@ -119,7 +131,7 @@ final class LockTable {
 
     /// A part of what the mount holds. Mounts that got their locks from the same server cannot contradict each other.
     void told(long rid, List<HeldLock> held, List<InodeGrant> freshGroups) {
-        for (var one : held) locks.computeIfAbsent(Id.of(one.getName()), _ -> new Lock(one.getName())).holders.put(rid, new Holder(one.getMode(), one.getSeq(), false));
+        for (var one : held) hold(locks.computeIfAbsent(Id.of(one.getName()), _ -> new Lock(one.getName())), rid, new Holder(one.getMode(), one.getSeq(), false));
         for (var grant : freshGroups) fresh(rid, grant);
     }
 
@@ -144,7 +156,7 @@ final class LockTable {
     private Lock lock(LockName name) {
         var lock = locks.computeIfAbsent(Id.of(name), _ -> new Lock(name));
         var owner = name.getKind() == LockName.Kind.INODE_GROUP ? fresh.take(name.getGroup()) : null;
-        if (owner != null) lock.holders.put(owner.rid(), new Holder(LockMode.LOCK_WRITE, owner.seq(), false));
+        if (owner != null) hold(lock, owner.rid(), new Holder(LockMode.LOCK_WRITE, owner.seq(), false));
         return lock;
     }
 
@@ -242,7 +254,7 @@ final class LockTable {
             lock.waiters.poll();
             if (wanted == LockMode.LOCK_WRITE) lock.lastWriterRid = first.rid();
             var granted = new Holder(wanted, seqs.getAsLong(), guessed);
-            lock.holders.put(first.rid(), granted);
+            hold(lock, first.rid(), granted);
             effects.add(new Effect.Grant(first.rid(), first.requestNr(), lock.name, wanted, granted.seq));
         }
     }
@@ -291,6 +303,13 @@ final class LockTable {
         var waited = new HashMap<Long, Integer>();
         for (var lock : locks.values()) for (var waiter : lock.waiters) waited.merge(waiter.rid(), 1, Integer::sum);
         return waited;
+    }
+
+    /// With the mount that has got the group with its inode numbers.
+    Set<Long> holdersOfGroup(long group) {
+        var owner = fresh.find(group);
+        var lock = locks.get(new Id(LockName.Kind.INODE_GROUP_VALUE, group));
+        return owner != null ? Set.of(owner.rid()) : lock == null ? Set.of() : lock.holders.keySet();
     }
 
     /// Or NONE.

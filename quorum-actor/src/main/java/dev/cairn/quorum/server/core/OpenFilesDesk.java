@@ -9,6 +9,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.UsersFound;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.transaction.GroupFilter;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -16,6 +17,8 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.LongPredicate;
 import java.util.function.ObjLongConsumer;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /// Finds out whether files without a name are open on other machines before one of them is deleted. Soft state: whoever asks
 /// asks a new server again.
@@ -39,25 +42,44 @@ final class OpenFilesDesk {
     }
 
     private final ServerState state;
+    private final LockTable locks;
+    private final GroupUsers users;
     private final TreeMap<Long, Question> questions = new TreeMap<>();
 
-    OpenFilesDesk(ServerState state) {
+    OpenFilesDesk(ServerState state, LockTable locks, GroupUsers users) {
+        this.locks = locks;
+        this.users = users;
         this.state = state;
     }
 
     void ask(DecisionDraft draft, long rid, long requestNr, FindUsers request) {
         for (var asked : questions.values()) if (asked.rid == rid && asked.requestNr == requestNr) return;
-        boolean concernsReaders = request.getInosCount() > 0 || request.hasGrew();
-        var question = new Question(rid, requestNr, request, (concernsReaders ? state.mounts() : state.writers()).keySet());
+        var question = new Question(rid, requestNr, request, involved(request));
         long number = draft.seq();
+        if (request.hasGrew()) {
+            long group = GroupFilter.groupOf(request.getGrew().getIno());
+            for (long other : question.toHear) if (!locks.holdersOfGroup(group).contains(other)) users.askedForOpenFiles(other, group, number);
+        }
         questions.put(number, question);
         push(draft, number, question);
         answer(draft, number);
     }
 
+    private List<Long> involved(FindUsers request) {
+        var groups = Stream.of(request.getInosList(), request.getWriteBackInosList(), List.of(request.getWrittenIno(), request.getGrew().getIno()))
+                .flatMap(List::stream).filter(ino -> ino != 0).map(GroupFilter::groupOf).distinct().toList();
+        var holders = groups.stream().flatMap(group -> locks.holdersOfGroup(group).stream()).collect(Collectors.toSet());
+        boolean concernsReaders = request.getInosCount() > 0 || request.hasGrew();
+        return (concernsReaders ? state.mounts() : state.writers()).keySet().stream().filter(rid -> holders.contains(rid) || locks.isUnknown(rid)
+                || groups.stream().anyMatch(group -> users.mayUse(rid, group) && !(request.hasGrew() && users.hasNoOpenFile(rid, group)))).toList();
+    }
+
     void inUse(DecisionDraft draft, ServerRequest request) {
         var question = questions.get(request.getInUse().getQuestion());
         if (question != null && !state.isReader(request.getRid())) question.knowsWriters &= request.getInUse().getKnowsWriters();
+        if (question != null && question.request.hasGrew() && request.getInUse().getInosCount() == 0)
+            users.foundNoOpenFile(request.getRid(), GroupFilter.groupOf(question.request.getGrew().getIno()), request.getInUse().getQuestion());
+        users.heard(request.getRid(), request.getInUse());
         heard(draft, request.getRid(), request.getInUse().getQuestion(), request.getInUse().getInosList());
         draft.reply(request, ServerReply.newBuilder().setInUseTaken(InUseTaken.getDefaultInstance()));
     }
@@ -92,16 +114,21 @@ final class OpenFilesDesk {
         for (long number : new ArrayList<>(questions.keySet())) heard(draft, rid, number, List.of());
     }
 
-    /// No write-back waits for a silent mount. If that mount has the file's lock, it is given up for the lock.
+    /// No write-back and no append waits for a silent mount. If that mount has the file's lock, it is given up for the lock.
     void skipSilent(DecisionDraft draft, LongPredicate isSilent) {
         for (long number : List.copyOf(questions.keySet())) {
             var question = questions.get(number);
-            if (question.request.getWriteBackInosCount() > 0 && question.toHear.removeIf(isSilent::test)) answer(draft, number);
+            if (skipsSilent(question.request) && question.toHear.removeIf(isSilent::test)) answer(draft, number);
         }
+    }
+
+    static boolean skipsSilent(FindUsers request) {
+        return request.getWriteBackInosCount() > 0 || request.hasGrew();
     }
 
     /// Once more to those who have not answered: the first message may have been lost.
     void push(DecisionDraft draft) {
+        users.push(draft);
         questions.forEach((number, question) -> push(draft, number, question));
     }
 

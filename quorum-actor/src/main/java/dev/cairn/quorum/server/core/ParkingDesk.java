@@ -20,12 +20,16 @@ final class ParkingDesk {
     static final Duration PARKED_MAX = Duration.ofMinutes(2);
     /// The restart of the server's node must not cost a busy machine its locks.
     private static final Duration MOUNTS_RETURN_WITHIN = Duration.ofSeconds(20);
+    /// A restart asks for the turn more often.
+    private static final Duration WRITER_ASKS_WITHIN = Duration.ofSeconds(5);
 
     private final ServerState state;
     private final FileLockDesk fileLocks;
     private final OpenFilesDesk openFiles;
     private long sinceNanos;
-    private final ReaderTurns readerTurns = new ReaderTurns();
+    /// The node that has last asked for the turn while a reader had it. No reader overtakes that node.
+    private String waitingWriter = "";
+    private long writerAskedNanos;
 
     ParkingDesk(ServerState state, FileLockDesk fileLocks, OpenFilesDesk openFiles) {
         this.state = state;
@@ -56,26 +60,20 @@ final class ParkingDesk {
         boolean done = holder.equals(node) || (holder.isEmpty() && !ends);
         boolean isReader = state.isReader(request.getRid());
         if (isReader && holder.isEmpty()) {
-            holder = readerTurns.yieldsTo(request.getRid(), nowNanos);
+            holder = nowNanos - writerAskedNanos < WRITER_ASKS_WITHIN.toNanos() ? waitingWriter : "";
             done &= holder.isEmpty();
         } else if (!isReader && !ends && ReaderFilter.isReader(holder)) {
-            readerTurns.writerWaits(node, nowNanos);
+            waitingWriter = node;
+            writerAskedNanos = nowNanos;
         }
         // A reader gets its time once for each step.
         if (done && (!isReader || ends || request.getPark().getStepValue() > state.parking().getPark().getStepValue())) {
-            noteEnd(nowNanos);
             sinceNanos = nowNanos;
             change(draft, ends ? Parking.getDefaultInstance()
                     : Parking.newBuilder().setNodeId(node).setRid(request.getRid()).setPark(request.getPark()).build());
         }
         var answer = ParkAnswer.newBuilder().setDone(done).setOtherNode(done ? "" : holder);
         draft.keepAndReply(request, ServerReply.newBuilder().setParked(answer));
-    }
-
-    private void noteEnd(long nowNanos) {
-        if (isPaused() && ReaderFilter.isReader(state.parking().getNodeId())) {
-            readerTurns.paused(state.parking(), nowNanos - sinceNanos, nowNanos);
-        }
     }
 
     private boolean isPaused() {
@@ -100,7 +98,6 @@ final class ParkingDesk {
     void tick(DecisionDraft draft, long nowNanos) {
         boolean ofReader = ReaderFilter.isReader(state.parking().getNodeId());
         if (state.parking().hasPark() && nowNanos - sinceNanos > (ofReader ? ReaderDesk.WAIT_MAX : PARKED_MAX).toNanos()) {
-            noteEnd(nowNanos);
             change(draft, Parking.getDefaultInstance());
         }
     }

@@ -1,111 +1,85 @@
 package dev.cairn.quorum.server.core;
 
-import dev.cairn.link.DutyCycle;
 import dev.cairn.link.ReaderFilter;
 import dev.cairn.link.TokenBucket;
+import dev.cairn.proto.ContentsAnswer;
 import dev.cairn.proto.FileLock;
+import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.ReapOrphans;
+import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.UsersFound;
 import dev.cairn.quorum.server.decision.DecisionDraft;
-import dev.cairn.quorum.server.replication.MapDesk;
+import dev.cairn.quorum.server.replication.ChunkDesks;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.FileLocks;
+import dev.cairn.transaction.Tx;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// Keeps the mounts that have a client key from stopping the others. [ReaderFilter] has decided what they may ask. This desk decides
-/// how much. All waits that a key causes count in one [DutyCycle]. While that is exceeded, the key's mounts are evicted as soon as they
-/// are in the way, and it gets no new ones. Halfway there, a mount that gives locks back late is paced: its requests for further locks
-/// wait. All state is soft. docs/design/client-keys.md has the design.
+/// Admits the mounts that have a client key, and takes away what they keep from others for [#WAIT_MAX]. [ReaderFilter] has decided
+/// what they may ask, and [LeaseDesk] treats a silent one like any other mount. A key has no record of past waits, so it is never
+/// punished for them. All state is soft. docs/design/client-keys.md has the design.
 @NullMarked
 final class ReaderDesk {
     static final Duration WAIT_MAX = Duration.ofSeconds(30);
+    /// A reader ends a contested file lock itself. One of version 0.8 cannot, and is evicted after this further time.
+    static final Duration UNLOCKS_WITHIN = Duration.ofSeconds(10);
     static final int MOUNTS_OF_KEY_MAX = 16;
-    /// Others still wait for so long after an eviction.
-    private static final Duration FREED_WITHIN = Duration.ofSeconds(10);
     private static final Logger LOG = LoggerFactory.getLogger(ReaderDesk.class);
     /// Each mount that comes and goes costs a fence at every disk.
     private static final Duration MOUNT_EVERY = Duration.ofSeconds(10);
-    private static final int MOUNTS_AT_ONCE = 64;
-    /// A writer whose attempts at a file lock follow each other so closely counts as waiting.
+    private static final int MOUNTS_AT_ONCE = 4 * MOUNTS_OF_KEY_MAX;
+    /// A program whose attempts at a file lock follow each other so closely counts as waiting, like SQLite with a busy timeout.
     private static final Duration POLLS_WITHIN = Duration.ofSeconds(5);
     /// A longer time between two ticks is a pause of the server, and no reader's fault.
     private static final Duration TICK_MAX = Duration.ofSeconds(2);
-    /// Longer than it takes to repay one wait of [#STUCK_AFTER].
-    private static final Duration PACED_MAX = Duration.ofMinutes(1);
-    /// A paced mount that keeps a lock for so long may need another one before it can give that one back.
-    private static final Duration STUCK_AFTER = Duration.ofSeconds(3);
-    private static final int PACED_REQUESTS_MAX = 256;
 
-    private enum Awaited {
-        LOCK("a lock", 0), OPEN_FILES("the list of its open files", 0), FILE_LOCKS("the list of its file locks", 0),
-        FILE_LOCK("a file lock", 1), LOCKS("the list of its locks", 1), MAP("a change of the chunk map", 1);
-
-        final String text;
-        /// From the first tick that sees the wait. An answer gets no more than that tick, but programs and timers take longer.
-        final Duration grace;
-
-        Awaited(String text, int graceSeconds) {
-            this.text = text;
-            grace = Duration.ofSeconds(graceSeconds);
-        }
-    }
-
-    /// Something for which others wait. It belongs to a key and not to a mount, so two mounts cannot take turns at it.
+    /// An answer that a reader owes.
     ///
-    /// @param which tells this wait from a later one of the same kind
-    private record Wait(long firstRid, Awaited what, Object which) {}
-
-    private record Obstacle(long rid, Wait blocked) {}
-
-    private record Attempt(FileLock wanted, long atNanos) {}
-
-    private static final class Paced {
-        /// By their numbers.
-        final Map<Long, ServerRequest> requests = new TreeMap<>();
-        long lateAtNanos;
-        boolean isStuck;
-    }
+    /// @param ino   0 if it concerns no file
+    /// @param which tells this debt from a later one of the same kind
+    private record Debt(long rid, String what, long ino, Object which) {}
 
     private final ServerState state;
     private final LeaseDesk leases;
-    private final LockDesk locks;
+    private final LockTable locks;
     private final FileLockDesk fileLocks;
     private final OpenFilesDesk openFiles;
-    private final MapDesk maps;
+    private final ChunkDesks chunks;
     private final ManifestNews manifest;
     private final FormatDesk formats;
     private final ReaderQuotas quotas;
-    /// These three by the first rid of the key.
-    private final Map<Long, DutyCycle> obstruction = new HashMap<>();
+    /// These two by the first rid of the key.
     private final Map<Long, TokenBucket> newMounts = new HashMap<>();
     private final Map<Long, Integer> evictions = new HashMap<>();
     /// By rid, the version of the chunk map that the reader has to settle next.
     private final Map<Long, Long> owedVersions = new HashMap<>();
-    /// By the wanted lock without its owner, the last attempt of a writer that a reader's lock has foiled.
-    private final Map<FileLock, Attempt> attempts = new HashMap<>();
-    /// By rid.
-    private final Map<Long, Paced> paced = new TreeMap<>();
-    /// Those of the last tick, each with the time of the first tick that has seen it.
-    private final Map<Wait, Long> waits = new HashMap<>();
-    /// The longest since the last tick.
-    private long journalWaitNanos;
+    /// For how long each has lasted while its reader was heard.
+    private Map<Debt, Long> owedNanos = Map.of();
+    /// When a writer's program has last tried to get a lock from readers.
+    private final Map<FileLock, Long> triedAtNanos = new LinkedHashMap<>();
+    /// For how long a writer's program has wanted a lock that only readers keep from it.
+    private final Map<FileLock, Long> wantedNanos = new HashMap<>();
+    /// Those of them whose time is over. Readers get no new locks in their way.
+    private FileLocks overdue = new FileLocks();
     private long tickNanos;
     private boolean hasClosedOrphan;
 
-    ReaderDesk(ServerState state, LeaseDesk leases, LockDesk locks, FileLockDesk fileLocks, OpenFilesDesk openFiles, MapDesk maps,
+    ReaderDesk(ServerState state, LeaseDesk leases, LockTable locks, FileLockDesk fileLocks, OpenFilesDesk openFiles, ChunkDesks chunks,
             ManifestNews manifest, FormatDesk formats, ReaderQuotas quotas) {
         this.formats = formats;
         this.state = state;
@@ -113,15 +87,16 @@ final class ReaderDesk {
         this.locks = locks;
         this.fileLocks = fileLocks;
         this.openFiles = openFiles;
-        this.maps = maps;
+        this.chunks = chunks;
         this.manifest = manifest;
         this.quotas = quotas;
+        fileLocks.holdBack(lock -> state.isReader(lock.getRid()) && !overdue.inTheWay(lock).isEmpty());
     }
 
     // ---- requests
 
-    /// Sees every request first. One that is not admitted gets no answer, and its mount repeats it.
-    boolean admits(ServerRequest request, long nowNanos) {
+    /// Sees every request first. A mount repeats one that is neither admitted nor refused.
+    boolean admits(DecisionDraft draft, ServerRequest request, long nowNanos) {
         long rid = request.getRid();
         if (!request.getOfReader()) {
             if (request.getLockFile().getKind() == LockFile.Kind.TRY) {
@@ -133,38 +108,40 @@ final class ReaderDesk {
             return false;
         }
         if (!state.isReader(rid)) {
-            return !request.hasRegisterMount() || request.getRegisterMount().getAgain() || admitsMount(rid, nowNanos);
+            return !request.hasRegisterMount() || request.getRegisterMount().getAgain() || admitsMount(draft, request, nowNanos);
         }
         var verdict = leases.lives(rid) ? quotas.judge(request, nowNanos) : ReaderQuotas.Verdict.ADMIT;
         if (verdict == ReaderQuotas.Verdict.EVICT) {
-            evict(rid, "holds too many locks", nowNanos);
+            evict(rid, "it holds too many locks", 0);
+        } else if (verdict == ReaderQuotas.Verdict.REFUSE) {
+            draft.reply(request, request.hasLockFile()
+                    ? ServerReply.newBuilder().setFileLock(FileLockAnswer.newBuilder().setOutcome(FileLockAnswer.Outcome.TOO_MANY))
+                    : ServerReply.newBuilder().setContents(ContentsAnswer.newBuilder().setErrno(Errno.EBUSY.number())));
         }
-        return verdict == ReaderQuotas.Verdict.ADMIT && !holdsBack(request);
+        return verdict == ReaderQuotas.Verdict.ADMIT;
     }
 
-    private boolean holdsBack(ServerRequest request) {
-        var mount = request.hasAcquireLock() ? paced.get(request.getRid()) : null;
-        if (mount != null && mount.requests.size() < PACED_REQUESTS_MAX) {
-            mount.requests.put(request.getRequestNr(), request);
+    private boolean admitsMount(DecisionDraft draft, ServerRequest request, long nowNanos) {
+        long rid = request.getRid();
+        var why = whyNoMount(rid, nowNanos);
+        if (why.isEmpty()) {
+            return newMounts.computeIfAbsent(ReaderFilter.rid(rid, 0), _ -> new TokenBucket(MOUNT_EVERY, MOUNTS_AT_ONCE, nowNanos))
+                    .take(1, nowNanos);
         }
-        return mount != null;
-    }
-
-    private boolean admitsMount(long rid, long nowNanos) {
-        if (mountsOfKey(rid).size() >= MOUNTS_OF_KEY_MAX) {
-            mountsOfKey(rid).stream().filter(other -> state.isReader(other) && leases.isSilent(other, nowNanos)).forEach(leases::shutOut);
+        var others = mountsOfKey(rid);
+        var replaced = others.stream().filter(other -> state.isReader(other) && leases.isSilent(other, nowNanos))
+                .max(Comparator.comparingLong(other -> leases.silentNanos(other, nowNanos)));
+        if (others.size() >= MOUNTS_OF_KEY_MAX && replaced.isPresent()) {
+            leases.shutOut(replaced.get());
+        } else if (request.getRegisterMount().getRefusedRid() == 0) {
+            // A refusal would end a mount that returns, under its programs.
+            draft.refuse(request, Refused.Kind.IN_USE, why + "; give this machine a key of its own");
         }
-        return whyNoMount(rid, nowNanos).isEmpty() && newMounts
-                .computeIfAbsent(ReaderFilter.rid(rid, 0), _ -> new TokenBucket(MOUNT_EVERY, MOUNTS_AT_ONCE, nowNanos)).take(1, nowNanos);
+        return false;
     }
 
     /// Why the key of this rid gets no new mount now; empty if it gets one.
     String whyNoMount(long rid, long nowNanos) {
-        var suspension = suspension(rid, nowNanos);
-        if (suspension.isPositive()) {
-            return "its client key has kept others waiting, and gets no new mount for %d s"
-                    .formatted(Math.ceilDiv(suspension.toMillis(), 1000));
-        }
         if (mountsOfKey(rid).size() >= MOUNTS_OF_KEY_MAX) {
             return "its client key has " + MOUNTS_OF_KEY_MAX + " mounts already";
         }
@@ -177,15 +154,18 @@ final class ReaderDesk {
     }
 
     private void noteAttempt(FileLock wanted, long nowNanos) {
-        if (state.mounts().size() == state.writers().size()) {
-            return;
+        if (readersInTheWay(wanted).isEmpty()) {
+            triedAtNanos.remove(wanted);
+            wantedNanos.remove(wanted);
+        } else {
+            triedAtNanos.put(wanted, nowNanos);
         }
-        var range = wanted.toBuilder().clearOwner().clearPid().build();
-        if (fileLocks.inTheWay(wanted).stream().anyMatch(lock -> state.isReader(lock.getRid()))) {
-            attempts.put(range, new Attempt(wanted, nowNanos));
-        } else if (attempts.remove(range) != null) {
-            waits.keySet().removeIf(wait -> wait.which.equals(range));
-        }
+    }
+
+    /// None if a writer is in the way too, because the end of their locks would not help.
+    private List<Long> readersInTheWay(FileLock wanted) {
+        var rids = fileLocks.inTheWay(wanted).stream().map(FileLock::getRid).distinct().toList();
+        return !state.isReader(wanted.getRid()) && rids.stream().allMatch(state::isReader) ? rids : List.of();
     }
 
     /// A reader has closed files without a name, and cannot delete them. It hears that others use them, and a writer looks for them.
@@ -197,13 +177,13 @@ final class ReaderDesk {
 
     // ---- each second
 
-    void tick(DecisionDraft draft) {
+    void tick(DecisionDraft draft, long nowNanos) {
         quotas.tick();
-        for (var byKey : List.of(newMounts, evictions, obstruction)) {
+        for (var byKey : List.of(newMounts, evictions)) {
             byKey.keySet().removeIf(firstRid -> state.clientKeys().ofRid(firstRid).isEmpty());
         }
-        owedVersions.keySet().retainAll(state.mounts().keySet());
-        readers().stream().filter(rid -> state.clientKeys().ofRid(rid).isEmpty() || formats.isTooOld(rid)).forEach(leases::shutOut);
+        var readers = state.mounts().keySet().stream().filter(state::isReader).toList();
+        readers.stream().filter(rid -> state.clientKeys().ofRid(rid).isEmpty() || formats.isTooOld(rid)).forEach(leases::shutOut);
         if (hasClosedOrphan) {
             hasClosedOrphan = false;
             leases.heardLast().ifPresent(writer -> {
@@ -211,129 +191,77 @@ final class ReaderDesk {
                 draft.send(writer, ServerMessage.newBuilder().setReapOrphans(ReapOrphans.getDefaultInstance()));
             });
         }
-    }
-
-    private List<Long> readers() {
-        return state.mounts().keySet().stream().filter(state::isReader).toList();
-    }
-
-    // ---- each tick
-
-    void waitedForJournal(Duration time) {
-        journalWaitNanos = Math.max(journalWaitNanos, time.toNanos());
-    }
-
-    /// Charges each key for the time since the last tick in which it has kept others waiting.
-    void watch(DecisionDraft draft, long nowNanos) {
         long passedNanos = Math.clamp(nowNanos - tickNanos, 0, TICK_MAX.toNanos());
         tickNanos = nowNanos;
-        attempts.values().removeIf(attempt -> nowNanos - attempt.atNanos > POLLS_WITHIN.toNanos());
-        var readers = readers();
-        var obstacles = readers.isEmpty() ? List.<Obstacle>of() : obstacles(readers);
-        waits.keySet().retainAll(obstacles.stream().map(Obstacle::blocked).collect(Collectors.toSet()));
-        obstacles.forEach(obstacle -> waits.putIfAbsent(obstacle.blocked, nowNanos));
-        var late = obstacles.stream().filter(obstacle -> lateNanos(obstacle) > 0).toList();
-        late.stream().collect(Collectors.toMap(obstacle -> obstacle.blocked.firstRid, this::lateNanos, Math::max))
-                .forEach((firstRid, nanos) -> charge(firstRid, Math.min(nanos, passedNanos), nowNanos));
-        late.stream().filter(obstacle -> suspension(obstacle.rid, nowNanos).isPositive()).toList()
-                .forEach(obstacle -> evict(obstacle.rid, "has kept others waiting for " + obstacle.blocked.what.text, nowNanos));
-        pace(draft, late, nowNanos);
-        journalWaitNanos = 0;
-    }
-
-    /// Both the question and its answer may have waited for the journal.
-    private long lateNanos(Obstacle obstacle) {
-        return tickNanos - waits.getOrDefault(obstacle.blocked, tickNanos) - obstacle.blocked.what.grace.toNanos() - 2 * journalWaitNanos;
-    }
-
-    /// An honest mount on a slow link gives a lock back late while it reads under it. Without new locks it is soon in nobody's way.
-    private void pace(DecisionDraft draft, List<Obstacle> late, long nowNanos) {
-        for (var obstacle : late) {
-            if (obstacle.blocked.what == Awaited.LOCK) {
-                var mount = paced.computeIfAbsent(obstacle.rid, _ -> new Paced());
-                mount.lateAtNanos = nowNanos;
-                mount.isStuck |= lateNanos(obstacle) >= STUCK_AFTER.toNanos();
+        var debts = readers.isEmpty() ? new ArrayList<Debt>() : debts(readers);
+        revokeFileLocks(draft, passedNanos, debts);
+        var before = owedNanos;
+        owedNanos = new HashMap<>();
+        for (var debt : debts) {
+            long nanos = before.containsKey(debt) ? before.get(debt) + (leases.isHeard(debt.rid) ? passedNanos : 0) : 0;
+            owedNanos.put(debt, nanos);
+            if (nanos >= (debt.which instanceof FileLock ? UNLOCKS_WITHIN : WAIT_MAX).toNanos()) {
+                evict(debt.rid, "it has kept others waiting for " + debt.what, debt.ino);
             }
         }
-        paced.keySet().removeIf(rid -> !leases.lives(rid));
-        new TreeMap<>(paced).forEach((rid, mount) -> {
-            var waited = obstruction.get(ReaderFilter.rid(rid, 0));
-            if (mount.isStuck || waited == null || !waited.isHalfUsed(nowNanos) || nowNanos - mount.lateAtNanos > PACED_MAX.toNanos()) {
-                mount.requests.values().forEach(request -> locks.acquire(draft, request, request.getAcquireLock()));
-                mount.requests.clear();
-                if (!mount.isStuck) {
-                    paced.remove(rid);
+    }
+
+    private List<Debt> debts(List<Long> readers) {
+        var debts = new ArrayList<Debt>();
+        var lagging = chunks.awaited();
+        owedVersions.entrySet().removeIf(owed -> !lagging.contains(owed.getKey())
+                || chunks.maps.hasSettled(owed.getKey(), owed.getValue()));
+        for (long rid : readers) {
+            if (locks.isUnknown(rid)) {
+                debts.add(new Debt(rid, "the list of its locks", 0, 0));
+            }
+            if (lagging.contains(rid)) {
+                debts.add(new Debt(rid, "a change of the chunk map", 0, owedVersions.computeIfAbsent(rid, _ -> state.chunks().version())));
+            }
+        }
+        for (var effect : locks.unanswered()) {
+            if (effect instanceof LockTable.Effect.Revoke revoke) {
+                long firstIno = Math.max(1, revoke.name().getGroup() * Tx.GROUP_INODES);
+                debts.add(new Debt(revoke.rid(), "the lock of an inode group", firstIno, revoke.seq()));
+            }
+        }
+        openFiles.forEachUnanswered((question, rid) -> debts.add(new Debt(rid, "the list of its open files", 0, question)));
+        fileLocks.forEachRecalled((ino, rid) -> debts.add(new Debt(rid, "the list of its file locks", ino, 0)));
+        debts.removeIf(debt -> !state.isReader(debt.rid));
+        return debts;
+    }
+
+    /// The time belongs to the writer's wait and not to a lock, so readers cannot take turns at a file.
+    private void revokeFileLocks(DecisionDraft draft, long passedNanos, List<Debt> debts) {
+        triedAtNanos.values().removeIf(tried -> tickNanos - tried > POLLS_WITHIN.toNanos());
+        var wantedAtNanos = new LinkedHashMap<>(triedAtNanos);
+        fileLocks.forEachWaiting((_, wanted) -> wantedAtNanos.compute(wanted,
+                (_, _) -> readersInTheWay(wanted).isEmpty() ? null : tickNanos));
+        wantedNanos.keySet().retainAll(wantedAtNanos.keySet());
+        boolean hasHeldBack = !overdue.all().isEmpty();
+        overdue = new FileLocks();
+        wantedAtNanos.forEach((wanted, atNanos) -> {
+            // The time since a program's last attempt does not count, because it may have given up.
+            if (wantedNanos.merge(wanted, 0L, (nanos, _) -> nanos + passedNanos) - (tickNanos - atNanos) >= WAIT_MAX.toNanos()) {
+                overdue.lock(wanted);
+                for (long rid : readersInTheWay(wanted)) {
+                    debts.add(new Debt(rid, "a file lock", wanted.getIno(), wanted));
+                    draft.send(rid, ServerMessage.newBuilder().setRevokeFileLocks(wanted));
                 }
-                mount.isStuck = false;
             }
         });
-    }
-
-    private List<Obstacle> obstacles(List<Long> readers) {
-        var found = new ArrayList<Obstacle>();
-        for (long rid : readers) {
-            if (locks.table().isUnknown(rid)) {
-                add(found, rid, Awaited.LOCKS, rid);
-            }
-            if (maps.hasSettled(rid, owedVersions.getOrDefault(rid, 0L))) {
-                owedVersions.put(rid, state.chunks().version());
-            }
-            if (!maps.hasSettled(rid, owedVersions.getOrDefault(rid, 0L))) {
-                add(found, rid, Awaited.MAP, List.of(rid, owedVersions.getOrDefault(rid, 0L)));
-            }
-        }
-        for (var effect : locks.table().unanswered()) {
-            if (effect instanceof LockTable.Effect.Revoke revoke) {
-                add(found, revoke.rid(), Awaited.LOCK, List.of(revoke.name(), revoke.seq()));
-            }
-        }
-        openFiles.forEachUnanswered((question, rid) -> add(found, rid, Awaited.OPEN_FILES, question));
-        fileLocks.forEachUnanswered((question, rid) -> add(found, rid, Awaited.FILE_LOCKS, question));
-        fileLocks.forEachWaiting((waiter, wanted) -> addHolders(found, wanted, waiter));
-        attempts.forEach((range, attempt) -> addHolders(found, attempt.wanted, range));
-        return found;
-    }
-
-    private void addHolders(List<Obstacle> found, FileLock wanted, Object which) {
-        if (!state.isReader(wanted.getRid())) {
-            fileLocks.inTheWay(wanted).stream().map(FileLock::getRid).distinct().forEach(rid -> add(found, rid, Awaited.FILE_LOCK, which));
-        }
-    }
-
-    private void add(List<Obstacle> found, long rid, Awaited what, Object which) {
-        if (state.isReader(rid) && leases.lives(rid)) {
-            found.add(new Obstacle(rid, new Wait(ReaderFilter.rid(rid, 0), what, which)));
+        if (hasHeldBack) {
+            fileLocks.askAgain(draft);
         }
     }
 
     /// Its locks go to others when its lease has ended, because an honest reader's kernel answers from its caches until then.
-    private void evict(long rid, String why, long nowNanos) {
+    private void evict(long rid, String why, long ino) {
         if (leases.lives(rid)) {
-            charge(rid, FREED_WITHIN.toNanos(), nowNanos);
-            LOG.warn("the read-only mount {} is evicted, because it {}", "%016x".formatted(rid) + " of " + nodeOf(rid), why);
+            LOG.warn("the read-only mount {} is evicted, because {} (inode {})", "%016x".formatted(rid), why, ino);
             evictions.merge(ReaderFilter.rid(rid, 0), 1, Integer::sum);
             leases.shutOut(rid, why, 0);
         }
-    }
-
-    private void charge(long rid, long waitedNanos, long nowNanos) {
-        obstruction.computeIfAbsent(ReaderFilter.rid(rid, 0), _ -> new DutyCycle(WAIT_MAX, nowNanos - waitedNanos))
-                .charge(waitedNanos, nowNanos);
-    }
-
-    /// For how long the key of this rid, or with this id, gets no new mount.
-    Duration suspension(long rid, long nowNanos) {
-        var waited = obstruction.get(ReaderFilter.rid(rid, 0));
-        return waited == null ? Duration.ZERO : waited.rest(nowNanos);
-    }
-
-    private String nodeOf(long rid) {
-        var mount = state.mounts().get(rid);
-        return mount == null ? "" : mount.nodeId;
-    }
-
-    boolean isPaced(long keyId) {
-        return mountsOfKey(keyId).stream().anyMatch(paced::containsKey);
     }
 
     int evictions(long keyId) {

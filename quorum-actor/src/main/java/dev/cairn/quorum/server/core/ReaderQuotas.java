@@ -12,17 +12,18 @@ import java.util.Map;
 import java.util.function.LongPredicate;
 import org.jspecify.annotations.NullMarked;
 
-/// Bounds what readers hold in the server's memory. A request beyond a quota gets no answer, and an honest mount repeats it later.
+/// Bounds what readers hold in the server's memory. A program gets an errno beyond a quota. A request is deferred, so that its
+/// mount repeats it, only where room comes by itself.
 ///
 /// Counting takes as long as the tables are large. So the counts are renewed only each second, and after a fixed number of additions.
 @NullMarked
 final class ReaderQuotas {
-    /// These three are for all mounts of one key together.
+    /// These are for all mounts of one key together.
     static final int FILE_LOCKS_MAX = 4096;
     static final int FILE_LOCK_WAITS_MAX = 128;
     static final int OTHER_WAITS_MAX = 1024;
-    /// Each request about recalls compares every listing that follows the queue with every waiter, so a listing counts as many waits.
-    static final int WAITS_PER_LISTING = 64;
+    /// Each request about recalls compares every listing that follows the queue with every waiter.
+    static final int LISTINGS_MAX = 16;
     private static final int RECOUNT_AFTER = 64;
     private static final int LOCKS_RECOUNT_AFTER = 4096;
     /// A token pays for so many comparisons of two file locks, which take about a fifth of the token's time.
@@ -30,13 +31,12 @@ final class ReaderQuotas {
     private static final Duration TOKEN = Duration.ofNanos(20_000);
     private static final int TOKENS_MAX = 50_000;
 
-    enum Verdict { ADMIT, DEFER, EVICT }
+    enum Verdict { ADMIT, DEFER, REFUSE, EVICT }
 
     private static final class Counts {
         final TokenBucket comparisons;
         int fileLocks;
         int fileLockWaits;
-        int otherWaits;
         int added = RECOUNT_AFTER;
 
         Counts(long nowNanos) {
@@ -70,19 +70,32 @@ final class ReaderQuotas {
     Verdict judge(ServerRequest request, long nowNanos) {
         long rid = request.getRid();
         var register = request.getRegisterMount();
+        var ofKey = ofKey(rid);
         return switch (request.getBodyCase()) {
             case ACQUIRE_LOCK -> hasRoomForLocks(rid, 1) ? Verdict.ADMIT : Verdict.DEFER;
             // Only a server that has yet to learn of them takes the locks that a mount lists.
             case REGISTER_MOUNT -> !locks.isUnknown(rid) || (hasRoomForLocks(rid, register.getHeldCount())
                     && counted(rid, register.getFileLocksCount(), nowNanos).fileLocks + register.getFileLocksCount() <= 2 * FILE_LOCKS_MAX)
                     ? Verdict.ADMIT : Verdict.EVICT;
-            case LOCK_FILE -> judge(request.getLockFile(), counted(rid, 1 + request.getLockFile().getReturned().getLocksCount(), nowNanos),
-                    nowNanos);
-            case AWAIT_CONTENTS, LIST_WAITS, GET_HORIZON ->
-                    counted(rid, request.getListWaits().getFollow() ? WAITS_PER_LISTING : 1, nowNanos).otherWaits < OTHER_WAITS_MAX
-                            ? Verdict.ADMIT : Verdict.DEFER;
+            case LOCK_FILE -> fileLocks.isQueued(rid, request.getRequestNr()) ? Verdict.DEFER : judge(rid, request.getLockFile(), nowNanos);
+            case AWAIT_CONTENTS -> archive.hasWaiter(rid, request.getAwaitContents().getWaiter()) || hasRoomForRecall(ofKey)
+                    ? Verdict.ADMIT : Verdict.REFUSE;
+            case LIST_WAITS -> !request.getListWaits().getFollow() || archive.hasQuestion(rid, request.getRequestNr())
+                    || archive.questionCount(ofKey) < LISTINGS_MAX ? Verdict.ADMIT : Verdict.REFUSE;
+            case GET_HORIZON -> horizon.questionCount(ofKey) < OTHER_WAITS_MAX ? Verdict.ADMIT : Verdict.DEFER;
             default -> Verdict.ADMIT;
         };
+    }
+
+    private static LongPredicate ofKey(long rid) {
+        return other -> ReaderFilter.rid(other, 0) == ReaderFilter.rid(rid, 0);
+    }
+
+    private boolean hasRoomForRecall(LongPredicate ofKey) {
+        if (archive.waiterCount(ofKey) >= OTHER_WAITS_MAX) {
+            archive.forgetAnswered(ofKey);
+        }
+        return archive.waiterCount(ofKey) < OTHER_WAITS_MAX;
     }
 
     /// Each renewal tells a mount its share, and the mount then gives back what is above it.
@@ -98,13 +111,17 @@ final class ReaderQuotas {
     }
 
     /// An unlock is never held back for a quota. But it can split a lock in two, so a reader that keeps growing is evicted.
-    private static Verdict judge(LockFile request, Counts held, long nowNanos) {
-        if (held.fileLocks > 2 * FILE_LOCKS_MAX || held.fileLockWaits > 2 * FILE_LOCK_WAITS_MAX) {
+    private Verdict judge(long rid, LockFile request, long nowNanos) {
+        var held = counted(rid, 1 + request.getReturned().getLocksCount(), nowNanos);
+        if (held.fileLocks > 2 * FILE_LOCKS_MAX || held.fileLockWaits > 4 * FILE_LOCK_WAITS_MAX) {
             return Verdict.EVICT;
         }
-        boolean waits = request.getKind() == LockFile.Kind.WAIT;
-        if (request.getKind() != LockFile.Kind.UNLOCK && (held.fileLocks >= FILE_LOCKS_MAX || held.fileLockWaits >= FILE_LOCK_WAITS_MAX)) {
-            return Verdict.DEFER;
+        boolean waits = request.getKind() == LockFile.Kind.WAIT
+                && !fileLocks.inTheWay(request.getLock().toBuilder().setRid(rid).build()).isEmpty();
+        // Other requests are queued only for a moment, as during a check.
+        int waitsMax = waits ? FILE_LOCK_WAITS_MAX : 2 * FILE_LOCK_WAITS_MAX;
+        if (request.getKind() != LockFile.Kind.UNLOCK && (held.fileLocks >= FILE_LOCKS_MAX || held.fileLockWaits >= waitsMax)) {
+            return Verdict.REFUSE;
         }
         // Each request compares every waiter with the locks, and the search for a deadlock does so again for each waiter.
         long waiters = held.fileLockWaits + 1L;
@@ -117,12 +134,9 @@ final class ReaderQuotas {
         long firstRid = ReaderFilter.rid(rid, 0);
         var held = counts.computeIfAbsent(firstRid, _ -> new Counts(nowNanos));
         if (held.added >= RECOUNT_AFTER) {
-            LongPredicate ofKey = other -> ReaderFilter.rid(other, 0) == firstRid;
             held.added = 0;
-            held.fileLocks = fileLocks.heldCount(ofKey);
-            held.fileLockWaits = fileLocks.waitCount(ofKey);
-            held.otherWaits = archive.waiterCount(ofKey) + WAITS_PER_LISTING * archive.questionCount(ofKey)
-                    + horizon.questionCount(ofKey);
+            held.fileLocks = fileLocks.heldCount(ofKey(rid));
+            held.fileLockWaits = fileLocks.waitCount(ofKey(rid));
         }
         held.added += more;
         return held;

@@ -17,8 +17,10 @@ import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.server.replication.ChunkDesks;
 import dev.cairn.quorum.state.MountRecord;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.transaction.GroupFilter;
 import dev.cairn.transaction.Total;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -47,6 +49,7 @@ public final class ServerCore {
     private final TotalsDesk totals;
     private final ManifestNews manifest;
     private final HorizonDesk horizon;
+    private final GroupUsers groupUsers;
     private final OpenFilesDesk openFiles;
     private final FileLockDesk fileLocks;
     private final ParkingDesk parking;
@@ -95,7 +98,9 @@ public final class ServerCore {
         lockTable = new LockTable(draft::seq, () -> state.mounts().size() == 1, state::isReader);
         locks = new LockDesk(state, lockTable, manifest);
         horizon = new HorizonDesk(state, manifest);
-        openFiles = new OpenFilesDesk(state);
+        groupUsers = new GroupUsers(state);
+        lockTable.onGroupHeld(groupUsers::add);
+        openFiles = new OpenFilesDesk(state, lockTable, groupUsers);
         fileLocks = new FileLockDesk(wanted -> ParkingDesk.reserves(state, wanted));
         parking = new ParkingDesk(state, fileLocks, openFiles);
         archive = new ArchiveDesk(rid -> state.mounts().get(rid).nodeId, this::heardWriters);
@@ -117,7 +122,7 @@ public final class ServerCore {
                 archive, freeing, chunks);
         surveys = new ActivitySurveys(state, leases, formats, fileLocks);
         confirmations = new ConfirmationDesk(state, leases, handovers, nodes, mounts);
-        readers = new ReaderDesk(state, leases, locks, fileLocks, openFiles, chunks.maps, manifest, formats,
+        readers = new ReaderDesk(state, leases, lockTable, fileLocks, openFiles, chunks, manifest, formats,
                 new ReaderQuotas(state, settings, lockTable, fileLocks, archive, horizon));
         clientKeys = new ClientKeyDesk(state, readers);
     }
@@ -170,7 +175,7 @@ public final class ServerCore {
             draft.refuse(request, Refused.Kind.WRONG_PROTOCOL, "protocol %d, the server speaks %d".formatted(request.getProtocol(), PROTOCOL));
         else if (request.getFsid() != state.geometry().getFsid())
             draft.refuse(request, Refused.Kind.WRONG_VOLUME, "volume %016x, this is %016x".formatted(request.getFsid(), state.geometry().getFsid()));
-        else if (!isOfExpelledMount(request) && !awaitsADisk(request) && readers.admits(request, nowNanos))
+        else if (!isOfExpelledMount(request) && !awaitsADisk(request) && readers.admits(draft, request, nowNanos))
             serve(request, nowNanos);
         cuts.advance(draft, nowNanos);
         horizon.answer(draft, lockTable.allKnown());
@@ -198,7 +203,6 @@ public final class ServerCore {
     /// The server has waited so long for its journal, which is no mount's fault.
     public void waitedForJournal(Duration time) {
         cuts.extendPause(time);
-        readers.waitedForJournal(time);
     }
 
     /// For a server whose process has opened the disks itself, so that no node reports them.
@@ -231,7 +235,7 @@ public final class ServerCore {
             case GET_SPACE_REPORT -> draft.reply(request, ServerReply.newBuilder().setSpaceReport(state.report()));
             case GET_TOTALS -> draft.reply(request, ServerReply.newBuilder().setTotalsRead(totals.read(request.getGetTotals())));
             case GET_MOUNTS -> draft.reply(request,
-                    ServerReply.newBuilder().setMountsSeen(mounts.seen(nowNanos).toBuilder().addAllClients(clientKeys.rows(nowNanos))
+                    ServerReply.newBuilder().setMountsSeen(mounts.seen(nowNanos).toBuilder().addAllClients(clientKeys.rows())
                             .setWhyNoMount(request.getOfReader() ? readers.whyNoMount(rid, nowNanos) : "")));
             case MANAGE_CLIENTS -> clientKeys.manage(draft, request, clock.now(nowNanos).getUnixSeconds(), nowNanos);
             case GET_ACTIVITY -> surveys.get(draft, request, nowNanos);
@@ -263,12 +267,19 @@ public final class ServerCore {
             case FIND_USERS -> ofMount(request, nowNanos, () -> {
                 if (state.isReader(rid)) readers.closedOrphans(draft, request);
                 else openFiles.ask(draft, rid, nr, request.getFindUsers());
-                if (request.getFindUsers().getWriteBackInosCount() > 0) openFiles.skipSilent(draft, other -> leases.isSilent(other, nowNanos));
+                if (OpenFilesDesk.skipsSilent(request.getFindUsers())) openFiles.skipSilent(draft, other -> leases.isSilent(other, nowNanos));
             });
             case IN_USE -> ofMount(request, nowNanos, () -> openFiles.inUse(draft, request));
             case LOCK_FILE -> ofMount(request, nowNanos, () -> lockFile(request));
             case STOP_WAITING -> ofMount(request, nowNanos, () -> stopWaiting(request, nowNanos));
-            case AWAIT_CONTENTS, CONTENTS_CAME, LIST_WAITS, TAKE_WAITS, FAIL_WAITS ->
+            case FILES_READ -> ofMount(request, nowNanos, () -> passOnReads(request));
+            case CONTENTS_CAME -> ofMount(request, nowNanos, () -> {
+                // A reader keeps a lent file before it takes that file's lock.
+                var lent = request.getContentsCame().getLent();
+                if (lent.hasOrder()) groupUsers.add(lent.getOrder().getRid(), GroupFilter.groupOf(lent.getAnswer().getStandIn().getIno()));
+                archive.heard(draft, request, nowNanos);
+            });
+            case AWAIT_CONTENTS, LIST_WAITS, TAKE_WAITS, FAIL_WAITS ->
                     ofMount(request, nowNanos, () -> archive.heard(draft, request, nowNanos));
             case AWAIT_FULL -> ofMount(request, nowNanos, () -> freeing.heard(request, nowNanos));
             case CUT_STEP_DONE -> ofMount(request, nowNanos, () -> cuts.reported(draft, request));
@@ -329,11 +340,10 @@ public final class ServerCore {
         epochs.tick(draft);
         nodes.tick();
         leases.tick(draft, nowNanos, () -> needed(nowNanos));
-        readers.watch(draft, nowNanos);
         if (nowNanos - lastPushes > PUSH_AGAIN_NANOS) {
             lastPushes = nowNanos;
             locks.carryOut(draft, lockTable.unanswered());
-            readers.tick(draft);
+            readers.tick(draft, nowNanos);
             clientKeys.tick(nowNanos);
             surveys.tick(nowNanos);
             horizon.push(draft);
@@ -359,17 +369,26 @@ public final class ServerCore {
         return draft.take();
     }
 
-    /// The mounts that others wait for. Freeing deleted files waits for every mount, but that matters only when space is low.
+    /// The mounts that others wait for. Freeing deleted files waits for their users, but that matters only when space is low.
     private Set<Long> needed(long nowNanos) {
-        if (state.pools().metadataLow(state.mountCount()) || state.writers().keySet().stream()
-                .anyMatch(rid -> !leases.isSilent(rid, nowNanos) && state.pools().dataLow(HolderId.mount(rid)))) return state.mounts().keySet();
         var needed = lockTable.awaited(fileLockAsked || horizon.waiting() > 0);
+        if (state.pools().metadataLow(state.mountCount()) || state.writers().keySet().stream()
+                .anyMatch(rid -> !leases.isSilent(rid, nowNanos) && state.pools().dataLow(HolderId.mount(rid)))) {
+            needed.addAll(state.writers().keySet());
+            openFiles.forEachUnanswered((_, rid) -> needed.add(rid));
+        }
         needed.addAll(horizon.awaited());
         needed.addAll(cuts.awaited(nowNanos));
         needed.addAll(fileLocks.awaited());
         needed.addAll(chunks.awaited());
         if (merges.slowDownPercent() > 0) state.tasks().values().forEach(task -> needed.add(task.getRid()));
         return needed;
+    }
+
+    /// To a writer that knows the message, and to a client only if no machine with disks does.
+    private void passOnReads(ServerRequest request) {
+        heardWriters().stream().filter(groupUsers::hasNamedGroups).min(Comparator.comparing(rid -> state.mounts().get(rid).served))
+                .ifPresent(rid -> draft.send(rid, ServerMessage.newBuilder().setFilesRead(request.getFilesRead())));
     }
 
     private void sendManifest(ServerRequest request) {

@@ -33,6 +33,7 @@ import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.history.NewHistory;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.transaction.Errno;
 import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -92,28 +93,6 @@ class ReaderDeskTest extends ServerWithReader {
         assertEvictedUntil(() -> replies.containsKey(wanted));
     }
 
-    /// The reader gives each lock up just in time, and mounts again whenever it is let in.
-    @Test
-    void a_reader_that_repeats_its_waits_gets_a_tenth_of_the_time() {
-        var blocked = Duration.ZERO;
-        long rid = READER;
-        for (long ino = 1; nowNanos < Duration.ofMinutes(20).toNanos(); ino++) {
-            if (!state.mounts().containsKey(rid)) {
-                running.remove(rid);
-                long next = ++rid;
-                assertThat(register(next)).isNull();
-                assertThat(clients().getFirst().getSuspendedSeconds()).isBetween(60, 130);
-                pass(Duration.ofMinutes(3), () -> register(next) != null);
-            }
-            lockFile(rid, ino, LockFile.Kind.TRY);
-            long wanted = lockFile(WRITER, ino, LockFile.Kind.WAIT);
-            blocked = blocked.plus(pass(Duration.ofSeconds(25), () -> replies.containsKey(wanted)));
-            lockFile(rid, ino, LockFile.Kind.UNLOCK);
-            blocked = blocked.plus(pass(Duration.ofSeconds(25), () -> replies.containsKey(wanted)));
-        }
-        assertThat(blocked).isBetween(Duration.ofMinutes(1), Duration.ofMinutes(3));
-    }
-
     @Test
     void a_reader_that_is_always_in_the_way_for_a_moment_stays() {
         for (long ino = 1; nowNanos < Duration.ofMinutes(2).toNanos(); ino++) {
@@ -138,17 +117,11 @@ class ReaderDeskTest extends ServerWithReader {
     }
 
     @Test
-    void a_reader_whose_file_lock_a_writer_waits_for_is_evicted() {
+    void a_reader_that_does_not_end_a_revoked_file_lock_is_evicted() {
         lockFile(READER, 5, LockFile.Kind.TRY);
         long wanted = lockFile(WRITER, 5, LockFile.Kind.WAIT);
+        pass(ReaderDesk.UNLOCKS_WITHIN, () -> false);
         assertEvictedUntil(() -> replies.containsKey(wanted));
-    }
-
-    @Test
-    void a_reader_whose_file_lock_a_writer_polls_for_is_evicted() {
-        lockFile(READER, 5, LockFile.Kind.TRY);
-        assertEvictedUntil(() -> replies.get(lockFile(WRITER, 5, LockFile.Kind.TRY)).getFileLock().getOutcome()
-                == FileLockAnswer.Outcome.DONE);
     }
 
     @Test
@@ -165,7 +138,7 @@ class ReaderDeskTest extends ServerWithReader {
     }
 
     @Test
-    void a_reader_that_does_not_follow_the_map_is_evicted() {
+    void a_reader_that_does_not_follow_the_map_stays_while_no_repair_waits() {
         readerSettles = false;
         var map = ChunkMapDelta.newBuilder().setWhole(true).setVersion(5);
         state = ServerState.restore(state.snapshot().toBuilder().setChunkMap(map).build());
@@ -173,18 +146,17 @@ class ReaderDeskTest extends ServerWithReader {
         for (long rid : running) {
             send(rid, ServerRequest.newBuilder().setRegisterMount(mount(rid).setAgain(true).setTerm(state.term())));
         }
-        assertEvictedUntil(() -> !state.mounts().containsKey(READER));
+        pass(EVICTED_WITHIN, () -> false);
+        assertThat(state.mounts()).containsKey(READER);
     }
 
     @Test
-    void a_reader_cannot_prolong_or_repeat_its_pause() {
+    void a_reader_cannot_prolong_its_pause() {
         assertThat(park(READER, Park.Step.PAUSE)).isTrue();
         long wanted = lockFile(WRITER, 5, LockFile.Kind.TRY);
         assertThat(pass(Duration.ofMinutes(5), () -> replies.containsKey(wanted) || !park(READER, Park.Step.PAUSE)))
                 .isBetween(ReaderDesk.WAIT_MAX, ReaderDesk.WAIT_MAX.plusSeconds(1));
         assertThat(replies).containsKey(wanted);
-        assertThat(pass(Duration.ofMinutes(5), () -> park(READER, Park.Step.PAUSE)))
-                .isBetween(Duration.ofMinutes(2), Duration.ofMinutes(3));
     }
 
     @Test
@@ -205,13 +177,15 @@ class ReaderDeskTest extends ServerWithReader {
     @Test
     @Tag("slow")
     void what_a_key_holds_in_the_server_is_bounded() {
-        assertThat(answered(LongStream.range(0, 6000).map(ino -> lockFile(READER, ino, LockFile.Kind.TRY))))
-                .isBetween((long) ReaderQuotas.FILE_LOCKS_MAX, ReaderQuotas.FILE_LOCKS_MAX + 100L);
-        assertThat(answered(LongStream.range(0, 2000)
-                .map(nr -> send(READER, ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(nr))))))
-                .isBetween((long) ReaderQuotas.OTHER_WAITS_MAX, ReaderQuotas.OTHER_WAITS_MAX + 100L);
+        var outcomes = LongStream.range(0, 6000).mapToObj(ino -> outcome(lockFile(READER, ino, LockFile.Kind.TRY))).toList();
+        assertThat(outcomes.subList(0, ReaderQuotas.FILE_LOCKS_MAX)).containsOnly(FileLockAnswer.Outcome.DONE);
+        assertThat(outcomes.subList(ReaderQuotas.FILE_LOCKS_MAX + 100, 6000)).containsOnly(FileLockAnswer.Outcome.TOO_MANY);
+        LongStream.range(0, 2000).forEach(ino -> awaitContents(READER, ino));
+        assertThat(replies.get(requestNr).getContents().getErrno()).isEqualTo(Errno.EBUSY.number());
+        assertThat(core.archive(nowNanos).waits()).isEqualTo(ReaderQuotas.OTHER_WAITS_MAX);
         assertThat(whyNoMount()).isEmpty();
         LongStream.range(0, 100).forEach(nr -> register(ReaderFilter.rid(KEY, 2 + nr)));
+        assertThat(replies.get(requestNr).getRefused().getWhy()).contains("16 mounts already");
         assertThat(whyNoMount()).contains("16 mounts already");
         assertThat(state.mounts()).hasSize(1 + ReaderDesk.MOUNTS_OF_KEY_MAX);
         long share = ServerSettings.DEFAULT.locks() / state.mounts().size();
@@ -224,8 +198,8 @@ class ReaderDeskTest extends ServerWithReader {
     void a_key_follows_the_queue_of_recalls_only_a_few_times_at_once() {
         var follow = ListWaits.newBuilder().setFollow(true);
         long[] listings = LongStream.range(0, 100).map(_ -> send(READER, ServerRequest.newBuilder().setListWaits(follow))).toArray();
-        awaitContents(WRITER, 0);
-        assertThat(answered(LongStream.of(listings))).isEqualTo(ReaderQuotas.OTHER_WAITS_MAX / ReaderQuotas.WAITS_PER_LISTING);
+        assertThat(answered(LongStream.of(listings))).isEqualTo(100 - ReaderQuotas.LISTINGS_MAX);
+        assertThat(replies.get(requestNr).getContents().getErrno()).isEqualTo(Errno.EBUSY.number());
     }
 
     /// The first request is told to look again, and the second one joins the queue.

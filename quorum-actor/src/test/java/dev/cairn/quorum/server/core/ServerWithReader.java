@@ -8,6 +8,7 @@ import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.ClientKeyRecord;
 import dev.cairn.proto.ClientRow;
 import dev.cairn.proto.FileLock;
+import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.LockFile;
@@ -16,6 +17,8 @@ import dev.cairn.proto.LockName;
 import dev.cairn.proto.ManageClients;
 import dev.cairn.proto.Park;
 import dev.cairn.proto.RegisterMount;
+import dev.cairn.proto.ReleaseLock;
+import dev.cairn.proto.ReleaseLocks;
 import dev.cairn.proto.RenewLease;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
@@ -46,7 +49,7 @@ abstract class ServerWithReader {
     static final LockName LOCK = LockName.newBuilder().setKind(LockName.Kind.INODE_GROUP).build();
     static final Duration SECOND = Duration.ofSeconds(1);
     /// The wait, and then the lease of the evicted mount.
-    static final Duration EVICTED_WITHIN = ReaderDesk.WAIT_MAX.plusSeconds(10);
+    static final Duration EVICTED_WITHIN = ReaderDesk.WAIT_MAX.plusSeconds(12);
 
     final Map<Long, ServerReply> replies = new HashMap<>();
     final List<ServerMessage> pushed = new ArrayList<>();
@@ -58,7 +61,6 @@ abstract class ServerWithReader {
     long requestNr;
     long nowNanos;
     boolean readerSettles = true;
-    Duration journalWait = Duration.ZERO;
 
     @BeforeEach
     void start() {
@@ -88,8 +90,8 @@ abstract class ServerWithReader {
 
     long send(long rid, ServerRequest.Builder body) {
         var request = body.setProtocol(1).setFsid(GEOMETRY.getFsid()).setRid(rid).setRequestNr(++requestNr).build();
-        if (rid == ReaderFilter.rid(KEY, rid)) {
-            assertThat(ReaderFilter.refusal(request, KEY)).isEmpty();
+        if (ReaderFilter.rid(rid, 0) != 0) {
+            assertThat(ReaderFilter.refusal(request, rid)).isEmpty();
             request = ReaderFilter.confined(request, "render7");
         }
         hear(core.decide(request, nowNanos));
@@ -125,6 +127,16 @@ abstract class ServerWithReader {
         return send(rid, ServerRequest.newBuilder().setAcquireLock(AcquireLock.newBuilder().setName(name).setMode(mode)));
     }
 
+    void release(long rid, long grantedBy) {
+        var granted = replies.get(grantedBy).getLockGranted();
+        send(rid, ServerRequest.newBuilder().setReleaseLocks(ReleaseLocks.newBuilder()
+                .addLocks(ReleaseLock.newBuilder().setName(granted.getName()).setSeq(granted.getSeq()))));
+    }
+
+    FileLockAnswer.Outcome outcome(long request) {
+        return replies.get(request).getFileLock().getOutcome();
+    }
+
     long lockFile(long rid, long ino, LockFile.Kind kind) {
         return send(rid, ServerRequest.newBuilder().setLockFile(LockFile.newBuilder().setKind(kind)
                 .setLock(FileLock.newBuilder().setIno(ino).setWrite(rid == WRITER))));
@@ -146,7 +158,6 @@ abstract class ServerWithReader {
                 }
             }
             hear(core.tick(nowNanos));
-            core.waitedForJournal(journalWait);
         }
         return Duration.ofNanos(nowNanos - beganNanos);
     }
@@ -159,7 +170,7 @@ abstract class ServerWithReader {
         assertThat(pass(EVICTED_WITHIN.multipliedBy(2), othersGoOn)).isBetween(ReaderDesk.WAIT_MAX, EVICTED_WITHIN);
         assertThat(state.mounts().keySet()).containsExactly(WRITER);
         assertThat(clients().getFirst().getEvictions()).isOne();
-        assertThat(whyNoMount()).contains("has kept others waiting");
+        assertThat(register(READER + 1).hasRegistered()).as("it returns at once").isTrue();
     }
 
     static LockName group(long nr) {
