@@ -34,6 +34,11 @@ public record MountTable(List<Entry> entries) {
     /// @param master  the peer group that this mount receives events from; 0: none
     public record Entry(int id, int parent, String device, Path root, Path dir, String type, String source, Set<String> options,
             int peerGroup, int master) {
+        /// An automounter waits here for the first access, and then mounts the real file system on top.
+        public boolean isAutofs() {
+            return type.equals("autofs");
+        }
+
         public boolean isCairn() {
             return type.equals("fuse.cairn") || type.equals("fuseblk.cairn");
         }

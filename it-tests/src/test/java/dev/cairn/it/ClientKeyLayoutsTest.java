@@ -111,6 +111,37 @@ class ClientKeyLayoutsTest {
     }
 
     @Test
+    void no_error_prints_a_key_or_advises_the_secret() throws IOException {
+        Files.createDirectories(reader.mount);
+        var digits = "5a".repeat(32);
+        for (var key : List.of("cairn-ro1-%1$s-%1$s-".formatted("1".repeat(16)) + digits, "1".repeat(16) + "-" + digits)) {
+            Scratch.refused(reader.cairn("mount", "-o", "ro,secret=" + key, a.listen + ":/", reader.mount), "must name a file");
+            assertThat(reader.cairn("mount", "-o", "ro," + key, a.listen + ":/", reader.mount).err()).contains("unknown option")
+                    .doesNotContain(digits);
+        }
+        assertThat(Readers.mount(reader, "ro", Files.createFile(keyFile), List.of(a)).err()).contains("cairn client add")
+                .doesNotContain("cairn secret");
+    }
+
+    @Test
+    void reading_moves_the_access_time_by_which_a_tier_releases() throws IOException {
+        a.found("--device", a.disk("disk", 256 << 20));
+        mountReader(List.of(a));
+        Files.write(a.mount.resolve("unused"), contents);
+        a.cairn("tier", "add", "cold", cluster.scratch.folder("store"), a.mount).orFail();
+        var policy = a.mount.resolve(".cairn/tiers/cold/policy.conf");
+        TestVolume.shell("cd '%s'; touch -d 2001-01-01 large unused; echo 'copy.after = 0s' >>'%s'".formatted(a.mount, policy)).orFail();
+        a.cairn("tier", "run", "--once", "cold", a.mount).orFail();
+        TestVolume.shell("cd '%s'; echo >uncopied; touch -d 2001-01-01 uncopied".formatted(a.mount)).orFail();
+        var before = Files.getAttribute(a.mount.resolve("large"), "lastAccessTime");
+        TestVolume.shell("cd '%s'; cksum uncopied large".formatted(reader.mount)).orFail();
+        Scratch.eventually(() -> assertThat(Files.getAttribute(a.mount.resolve("large"), "lastAccessTime")).isNotEqualTo(before));
+        for (var name : List.of("unused", "uncopied")) {
+            assertThat(Files.getAttribute(a.mount.resolve(name), "lastAccessTime")).isEqualTo(before);
+        }
+    }
+
+    @Test
     void on_a_san_a_recovery_that_loses_nothing_keeps_the_valid_keys() throws IOException {
         var slots = List.of(a, cluster.machine("b"), cluster.machine("c"));
         var meta = cluster.scratch.file("meta", 1 << 30);

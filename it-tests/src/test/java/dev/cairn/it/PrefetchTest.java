@@ -13,6 +13,7 @@ import dev.cairn.filesystem.data.Archive;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.data.ReadStamp;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.data.Writes;
 import dev.cairn.filesystem.names.Namespace;
@@ -250,6 +251,50 @@ class PrefetchTest implements Prefetcher.Reader {
         move(other, changed);
         reuseAndFetch(block);
         assertThat(read(changed)).isEqualTo(contents(CHANGED));
+    }
+
+    /// A program's own read that has given up its pin: see docs/design/slow-clients.md.
+    private ReadStamp unpinned() {
+        var plan = plan(volume.mount, changed);
+        plan.unpin();
+        return ReadStamp.of(plan);
+    }
+
+    private boolean isConfirmed(ReadStamp stamp) {
+        var plan = plan(volume.mount, changed);
+        try {
+            return stamp.isConfirmedBy(plan);
+        } finally {
+            plan.release();
+        }
+    }
+
+    @Test
+    void an_unpinned_read_outlives_changes_of_other_files_only() {
+        var other = volume.idleMount();
+        var stamp = unpinned();
+        volume.write(other, files.getFirst(), 0, contents(-1));
+        assertThat(isConfirmed(stamp)).isTrue();
+        volume.write(other, changed, 0, contents(-1));
+        assertThat(isConfirmed(stamp)).isFalse();
+    }
+
+    @Test
+    void an_unpinned_read_is_void_if_its_blocks_have_moved_away_and_back() throws DeviceException {
+        var other = volume.idleMount();
+        var before = unpinned();
+        move(other, changed);
+        assertThat(isConfirmed(before)).isFalse();
+        assertThat(isConfirmed(new ReadStamp(before.device(), before.dataVersion(), before.bytes(), unpinned().stored(), before.tenure(),
+                before.extentsSeq()))).as("with the same places").isFalse();
+    }
+
+    @Test
+    void an_unpinned_read_takes_no_mismatch_for_damage() {
+        var plan = plan(volume.mount, changed);
+        plan.unpin();
+        volume.data.corrupt(place(changed).start() * BLOCK, 1);
+        assertThatThrownBy(() -> DataIo.read(plan, buffer)).isExactlyInstanceOf(DeviceException.class);
     }
 
     private long release(long ino) {

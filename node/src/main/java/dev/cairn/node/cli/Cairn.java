@@ -3,6 +3,7 @@ package dev.cairn.node.cli;
 import com.google.protobuf.MessageOrBuilder;
 import dev.cairn.block.Formats;
 import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.ClientKey;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.proto.CommandRecord;
 import dev.cairn.text.Bytes;
@@ -172,7 +173,7 @@ public final class Cairn implements Callable<Integer> {
     }
 
     private static String oneLine(String text) {
-        return text == null ? "no reason given" : text.strip().replaceAll("\\s*\\R\\s*", " ");
+        return text == null ? "no reason given" : ClientKey.masked(text).strip().replaceAll("\\s*\\R\\s*", " ");
     }
 
     /// What every subcommand is.

@@ -16,17 +16,24 @@ import org.jspecify.annotations.NullMarked;
 public record ClientKey(long fsid, long id, Secret key) {
     private static final String PREFIX = "cairn-ro1-";
     private static final Pattern TEXT = Pattern.compile(PREFIX + "([0-9a-f]{16})-(?!0{8})([0-9a-f]{16})-([0-9a-f]{64})");
+    /// A key or a volume's secret, even if its end is missing.
+    private static final Pattern ANY_KEY = Pattern.compile(PREFIX + "[0-9a-f]{16}-[0-9a-f]{16}-[0-9a-f]+|[0-9a-f]{16}-[0-9a-f]{32,}");
 
-    /// Empty if the file holds something else, such as a secret.
+    /// For messages that repeat what a user has typed.
+    public static String masked(String text) {
+        return ANY_KEY.matcher(text).replaceAll("<hidden key>");
+    }
+
+    /// Empty if the file holds a volume's secret.
     public static Optional<ClientKey> read(Path file) throws IOException {
         var text = ConfigText.withoutSpaceAndComments(ConfigText.read(file)).strip();
-        if (!text.startsWith(PREFIX)) {
+        if (VolumeSecret.parse(text).isPresent()) {
             return Optional.empty();
         }
         var parts = TEXT.matcher(text);
         if (!parts.matches()) {
-            throw new IOException(file + " is not a whole client key: it must contain the line that "
-                    + "'cairn client add --read-only NAME DIR' prints");
+            throw new IOException(file + (text.startsWith(PREFIX) ? " is not a whole client key" : " holds no valid key")
+                    + ": copy the file again. For a read-only client, 'cairn client add --read-only NAME DIR' prints a new key");
         }
         return Optional.of(new ClientKey(HexFormat.fromHexDigitsToLong(parts.group(1)), HexFormat.fromHexDigitsToLong(parts.group(2)),
                 new Secret(HexFormat.of().parseHex(parts.group(3)))));

@@ -150,6 +150,8 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     public record Served(List<String> hosts, Path secret) implements Volume {
         public Served {
             hosts = List.copyOf(hosts);
+            if (!ClientKey.masked(secret.toString()).equals(secret.toString()) && !Files.exists(secret))
+                throw new Invalid("secret must name a file, and not the key itself: put the key into a file that only its owner can read");
             absolute(secret, "volume.secret");
             if (hosts.isEmpty()) throw new Invalid("volume.hosts is empty: want HOST or HOST:PORT of the volume's quorum slots");
             hosts.forEach(Served::linkOf);

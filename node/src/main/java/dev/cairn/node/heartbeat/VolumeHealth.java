@@ -213,8 +213,7 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         var what = mounted.map(mount -> mount.dir().toString()).orElse("the mount") + " waits for the server";
         var action = volume.refusedSecret().orElse(Name.SERVER_UNREACHABLE.action);
         return whyNoMount.map(why -> new Condition(Name.SERVER_UNREACHABLE, what + ", because " + why,
-                        "wait; the node mounts by itself as soon as the server allows it. Give each machine a key of its own, "
-                                + "and hold no file locks that writers wait for"))
+                        "wait; the node mounts by itself as soon as the server allows it. Give each machine a key of its own"))
                 .or(() -> mounted.map(_ -> new Condition(Name.SERVER_UNREACHABLE, what, action)));
     }
 

@@ -6,6 +6,7 @@ import dev.cairn.node.cli.Environment;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.Setting;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -19,6 +20,9 @@ final class MountArguments {
     /// Stands for the default state directory, which depends on the volume's fsid.
     static final Path NO_STATE = Path.of("/nonexistent");
     private static final String HOSTS_END = ":/";
+    private static final String RETRY = "retry=";
+    /// As long as NFS tries in the background.
+    private static final Duration RETRY_WITH_NOFAIL = Duration.ofMinutes(10_000);
     private static final int HELP_COLUMN = 24;
     /// The options that say the opposite of a flag.
     private static final Map<String, MountFlag> WITHOUT_FLAG = Map.of("suid", MountFlag.NOSUID, "dev", MountFlag.NODEV, "exec", MountFlag.NOEXEC,
@@ -28,7 +32,7 @@ final class MountArguments {
     /// for longer than what they belong to (lazytime), the kernel's cache answers most reads and tells nobody (strictatime), nobody
     /// is told a version (iversion), and locks are advisory, as in every Linux since 5.15 (mand).
     private static final Pattern FOR_MOUNT = Pattern.compile("defaults|_netdev|nofail|auto|noauto|((no)?(users?|owner|group)|u?helper|comment)(=.*)?|[xX]-.*"
-            + "|silent|loud|norelatime|(no)?strictatime|(no)?lazytime|(no)?iversion|(no)?mand");
+            + "|retry=.*|silent|loud|norelatime|(no)?strictatime|(no)?lazytime|(no)?iversion|(no)?mand");
 
     /// A line of fstab that was written for scoutfs still mounts.
     private static final Pattern OF_SCOUTFS = Pattern.compile("(quorum_heartbeat_timeout_ms|orphan_scan_delay_ms|tcp_keepalive_timeout_ms"
@@ -61,6 +65,14 @@ final class MountArguments {
         values.put(Setting.STOP_WHEN_UNMOUNTED.key, true);
         values.putIfAbsent(Setting.STATE.key, NO_STATE.toString());
         return arguments.toConfig(Set.of());
+    }
+
+    /// For how long a client waits for its cluster before it starts its node. With `nofail` no boot waits for that.
+    static Duration retry(List<String> texts) {
+        var minutes = options(texts).filter(option -> option.startsWith(RETRY)).map(option -> option.substring(RETRY.length())).reduce((_, last) -> last);
+        if (minutes.isEmpty()) return options(texts).anyMatch("nofail"::equals) ? RETRY_WITH_NOFAIL : Duration.ZERO;
+        if (!minutes.get().matches("[0-9]{1,7}")) throw new IllegalArgumentException("option retry is '" + minutes.get() + "': want a number of minutes");
+        return Duration.ofMinutes(Long.parseLong(minutes.get()));
     }
 
     /// For `up`, whose state directory knows the devices and the slot. What the options do not name stays as it is.
@@ -151,6 +163,7 @@ final class MountArguments {
             if (!setting.options.isEmpty()) text.append(row(setting.options, setting.help));
         return text + row("norecall", "reading offline contents fails with ENODATA instead of recalling them; 'cairn stage' still recalls")
                 + row("gateway, nogateway", "for SMB, NFS and S3 servers: what they acknowledge survives a crash; includes dos_offline")
+                + row("retry=MINUTES", "with HOST:/, wait so much longer than a minute for the cluster; default: 0, or 10000 with nofail")
                 + row("dos_offline", "Samba shows offline files with the offline attribute")
                 + row("norebind, rebind", "whether bind mounts, as in containers, stay dead when the node is back; default: rebind")
                 + row("dirsync, sync", "changes of names and xattrs, or all changes, are durable before the call returns")

@@ -50,10 +50,11 @@ final class MountCommand extends Cairn.Subcommand {
     public void run() throws IOException {
         var dir = environment().absolute(dirArgument);
         var parsed = parsed(() -> MountArguments.parse(source, options, dir, environment()));
+        var retry = parsed(() -> MountArguments.retry(options));
         StaleMounts.release(environment(), progress());
         StaleMounts.detach(dir, progress());
         if (!Files.isDirectory(dir)) throw new CommandFailure(dir + " is not a directory: make it first");
-        MountTable.read().at(dir).ifPresent(other -> {
+        MountTable.read().at(dir).filter(other -> !other.isAutofs()).ifPresent(other -> {
             throw new CommandFailure(dir + " is the mount point of " + other.source() + " (" + other.type() + ") already");
         });
         var named = parsed.state().equals(MountArguments.NO_STATE) ? null : new StateDirectory(parsed.state());
@@ -72,6 +73,7 @@ final class MountCommand extends Cairn.Subcommand {
         state.create();
         if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + Advice.quote(state.dir()) + "' says what it does");
         if (parsed.slot().isPresent()) Relocation.beforeMount(state, parsed.volume().pair(), this);
+        if (parsed.volume() instanceof NodeConfig.Served served) ClusterWait.await(served, state, retry, progress());
         var config = parsed.withState(state.dir());
         state.configure(config);
         state.setOrigin(Optional.empty());

@@ -1,5 +1,7 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.linux.MountTable;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.linux.ProcessCalls;
 import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.cli.Cairn;
@@ -97,7 +99,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     private void startHere(Optional<String> heap) throws IOException {
         var builder = new ProcessBuilder(command(heap));
         // Out of the session of whoever started this: its terminal closes, and Ctrl-C is not for the node.
-        builder.command().addFirst("setsid");
+        if (!isChildOfAutomounter()) builder.command().addFirst("setsid");
         heap.ifPresent(size -> builder.environment().put(StateDirectory.HEAP_VARIABLE, size));
         builder.redirectInput(ProcessBuilder.Redirect.from(new File("/dev/null")));
         builder.redirectErrorStream(true);
@@ -117,6 +119,15 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
                 // The hook is running.
             }
         }
+    }
+
+    /// Until an automount is complete, the kernel lets only the automounter's process group touch the mount point.
+    private static boolean isChildOfAutomounter() {
+        var stat = ProcFiles.text(Path.of("/proc/self/stat"));
+        // State, parent and process group follow the program's name.
+        var group = "pgrp=" + stat.substring(stat.lastIndexOf(')') + 2).split(" ")[2];
+        // A group of another pid namespace is shown as 0.
+        return !group.equals("pgrp=0") && MountTable.read().entries().stream().anyMatch(mount -> mount.isAutofs() && mount.options().contains(group));
     }
 
     private static void stop(Process node) {

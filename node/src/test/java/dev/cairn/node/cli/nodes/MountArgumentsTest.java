@@ -109,4 +109,12 @@ class MountArgumentsTest {
     private static void refused(String options, String why) {
         assertThatThrownBy(() -> parse(options)).as(options).isInstanceOf(IllegalArgumentException.class).hasMessageContaining(why);
     }
+
+    @Test
+    void a_client_from_fstab_waits_for_its_cluster() {
+        assertThat(MountArguments.retry(List.of("ro,_netdev"))).isZero();
+        assertThat(MountArguments.retry(List.of("ro,nofail"))).hasMinutes(10_000);
+        assertThat(MountArguments.retry(List.of("nofail", "retry=2"))).hasMinutes(2);
+        assertThatThrownBy(() -> MountArguments.retry(List.of("retry=1h"))).hasMessageContaining("number of minutes");
+    }
 }
