@@ -272,6 +272,8 @@ class PrefetchTest implements Prefetcher.Reader {
     @Test
     void an_unpinned_read_outlives_changes_of_other_files_only() {
         var other = volume.idleMount();
+        // Until a hand-over, this mount keeps its last commits in a table, where they count as uncommitted.
+        volume.write(other, files.getLast(), 0, contents(-1));
         var stamp = unpinned();
         volume.write(other, files.getFirst(), 0, contents(-1));
         assertThat(isConfirmed(stamp)).isTrue();

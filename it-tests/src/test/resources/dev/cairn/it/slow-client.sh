@@ -18,7 +18,7 @@ for link in lo near; do ip link set "$link" up; done
 for link in lo far; do ip -n far link set "$link" up; done
 
 truncate -s 300M disk1 disk2
-"$cairn" up --state member-state --listen 192.0.2.1 --device disk1 --device disk2 member
+"$cairn" up --state member-state --listen 192.0.2.1 --device disk1 --device disk2 member >/dev/null
 mkdir client member/films
 head -c 16M /dev/urandom >first
 head -c 16M /dev/urandom >second

@@ -55,8 +55,11 @@ public record SharedEventFile(StateDirectory state) {
 
     /// Clients that fall asleep have a topic of their own, because they do so every night.
     static SharedEvent event(Eviction eviction, String path, Instant now) {
-        var what = "the mount %016x of %s was evicted, because it %s".formatted(eviction.rid(), eviction.node(), eviction.why());
-        return shared(eviction.rid(), eviction.ino() == 0 ? "eviction" : "eviction for a file",
+        boolean isWhole = eviction.fileLockSeq() == 0;
+        var what = "the mount %016x of %s %s, because it %s".formatted(eviction.rid(), eviction.node(),
+                isWhole ? "was evicted" : "lost a file lock", eviction.why());
+        var topic = eviction.ino() == 0 ? "eviction" : "eviction for a file";
+        return shared(eviction.rid() ^ eviction.fileLockSeq(), isWhole ? topic : "lost file lock",
                 EventRules.event("eviction", "warning", Redaction.withDetails(what, path)).setNode(eviction.node()), now);
     }
 

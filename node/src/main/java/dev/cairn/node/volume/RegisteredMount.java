@@ -60,7 +60,7 @@ public record RegisteredMount(MountClient mount, VolumeClient client, KernelList
                 identity.incarnation(), devices.directory(), devices::fence, devices::letIn, cacheBytes,
                 Math.max(1 << 20, Runtime.getRuntime().maxMemory() / DIRTY_PART_OF_HEAP), COMMIT_INTERVAL,
                 Math.max(4, 2 * Runtime.getRuntime().availableProcessors()), SummaryRule.INSTANCE, meters, listener, devices.isReader()));
-        // A machine of a cluster that ended its node would take a vote and disks from the others. An evicted reader waits for minutes.
+        // A machine of a cluster that ended its node would take a vote and disks from the others. A reader may wait for its key's turn.
         BooleanSupplier unlimited = () -> devices.label().owned() || devices.isReader() || server.waitsFor().isPresent()
                 || !server.slowJournalDisks().isEmpty();
         try {

@@ -20,6 +20,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.LongUnaryOperator;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
@@ -116,7 +117,8 @@ final class LeaseDesk {
     }
 
     /// @param needed the mounts that others wait for; asked only while one is silent
-    void tick(DecisionDraft draft, long nowNanos, Supplier<Set<Long>> needed) {
+    /// @param wantedFile by rid, an inode that others wait for, or 0
+    void tick(DecisionDraft draft, long nowNanos, Supplier<Set<Long>> needed, LongUnaryOperator wantedFile) {
         long late = nowNanos - lastTick - settings.tick().toNanos();
         // The server itself was not there to be reached: that is not the mounts' fault.
         if (late > settings.tick().toNanos()) {
@@ -137,7 +139,8 @@ final class LeaseDesk {
                     && locks.waitsForUnknown();
             if ((silent || mute) && count++ < GIVEN_UP_PER_TICK) {
                 noteEviction(rid, !isSilent(rid, nowNanos) ? "has not told the new server its locks" : "was silent for %d s%s".formatted(
-                        Duration.ofNanos(silentNanos(rid, nowNanos)).toSeconds(), awaited.contains(rid) ? " while others waited for it" : ""), 0);
+                        Duration.ofNanos(silentNanos(rid, nowNanos)).toSeconds(), awaited.contains(rid) ? " while others waited for it" : ""),
+                        wantedFile.applyAsLong(rid));
                 giveUp(draft, rid, Cause.LEASE_ENDED);
             }
         }
@@ -170,9 +173,14 @@ final class LeaseDesk {
 
     /// The first reason counts.
     private void noteEviction(long rid, String why, long ino) {
-        if (!lives(rid) || evictions.stream().anyMatch(known -> known.rid() == rid)) return;
+        if (!lives(rid) || evictions.stream().anyMatch(known -> known.rid() == rid && known.fileLockSeq() == 0)) return;
+        note(rid, why, ino, 0);
+    }
+
+    /// See [Eviction].
+    void note(long rid, String why, long ino, long fileLockSeq) {
         if (evictions.size() == EVICTIONS_KEPT) evictions.removeFirst();
-        evictions.add(new Eviction(rid, state.mounts().get(rid).nodeId, why, ino));
+        evictions.add(new Eviction(rid, state.mounts().get(rid).nodeId, why, ino, fileLockSeq));
     }
 
     List<Eviction> evictions() {

@@ -26,6 +26,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -112,7 +113,7 @@ final class ReaderDesk {
         }
         var verdict = leases.lives(rid) ? quotas.judge(request, nowNanos) : ReaderQuotas.Verdict.ADMIT;
         if (verdict == ReaderQuotas.Verdict.EVICT) {
-            evict(rid, "it holds too many locks", 0);
+            evict(rid, "holds too many locks", 0);
         } else if (verdict == ReaderQuotas.Verdict.REFUSE) {
             draft.reply(request, request.hasLockFile()
                     ? ServerReply.newBuilder().setFileLock(FileLockAnswer.newBuilder().setOutcome(FileLockAnswer.Outcome.TOO_MANY))
@@ -201,7 +202,7 @@ final class ReaderDesk {
             long nanos = before.containsKey(debt) ? before.get(debt) + (leases.isHeard(debt.rid) ? passedNanos : 0) : 0;
             owedNanos.put(debt, nanos);
             if (nanos >= (debt.which instanceof FileLock ? UNLOCKS_WITHIN : WAIT_MAX).toNanos()) {
-                evict(debt.rid, "it has kept others waiting for " + debt.what, debt.ino);
+                evict(debt.rid, "has kept others waiting for " + debt.what, debt.ino);
             }
         }
     }
@@ -231,6 +232,14 @@ final class ReaderDesk {
         return debts;
     }
 
+    /// An inode for which others wait because of this reader, or 0.
+    long wantedFile(long rid) {
+        var wanted = new ArrayList<>(triedAtNanos.keySet());
+        fileLocks.forEachWaiting((_, lock) -> wanted.add(lock));
+        return Stream.concat(wanted.stream().filter(lock -> readersInTheWay(lock).contains(rid)).map(FileLock::getIno),
+                debts(List.of()).stream().filter(debt -> debt.rid == rid && debt.ino != 0).map(Debt::ino)).findFirst().orElse(0L);
+    }
+
     /// The time belongs to the writer's wait and not to a lock, so readers cannot take turns at a file.
     private void revokeFileLocks(DecisionDraft draft, long passedNanos, List<Debt> debts) {
         triedAtNanos.values().removeIf(tried -> tickNanos - tried > POLLS_WITHIN.toNanos());
@@ -246,6 +255,9 @@ final class ReaderDesk {
                 overdue.lock(wanted);
                 for (long rid : readersInTheWay(wanted)) {
                     debts.add(new Debt(rid, "a file lock", wanted.getIno(), wanted));
+                    if (!owedNanos.containsKey(debts.getLast())) {
+                        leases.note(rid, "has kept a writer waiting for " + WAIT_MAX.toSeconds() + " s", wanted.getIno(), draft.seq());
+                    }
                     draft.send(rid, ServerMessage.newBuilder().setRevokeFileLocks(wanted));
                 }
             }
@@ -258,9 +270,9 @@ final class ReaderDesk {
     /// Its locks go to others when its lease has ended, because an honest reader's kernel answers from its caches until then.
     private void evict(long rid, String why, long ino) {
         if (leases.lives(rid)) {
-            LOG.warn("the read-only mount {} is evicted, because {} (inode {})", "%016x".formatted(rid), why, ino);
+            LOG.warn("the read-only mount {} is evicted, because it {}", "%016x".formatted(rid), why);
             evictions.merge(ReaderFilter.rid(rid, 0), 1, Integer::sum);
-            leases.shutOut(rid, why, 0);
+            leases.shutOut(rid, why, ino);
         }
     }
 

@@ -339,7 +339,7 @@ public final class ServerCore {
     public Decision tick(long nowNanos) {
         epochs.tick(draft);
         nodes.tick();
-        leases.tick(draft, nowNanos, () -> needed(nowNanos));
+        leases.tick(draft, nowNanos, () -> needed(nowNanos), readers::wantedFile);
         if (nowNanos - lastPushes > PUSH_AGAIN_NANOS) {
             lastPushes = nowNanos;
             locks.carryOut(draft, lockTable.unanswered());

@@ -6,5 +6,6 @@ import org.jspecify.annotations.NullMarked;
 ///
 /// @param why follows "because it"
 /// @param ino of the file that others have waited for; 0: none in particular
+/// @param fileLockSeq not 0: the mount goes on, and has lost only its locks on that file. Each such loss has another number
 @NullMarked
-public record Eviction(long rid, String node, String why, long ino) {}
+public record Eviction(long rid, String node, String why, long ino, long fileLockSeq) {}

@@ -57,6 +57,7 @@ class LateReaderTest extends ServerWithReader {
         assertThat(outcome(wanted)).isEqualTo(Outcome.DONE);
         pass(EVICTED_WITHIN, () -> false);
         assertThat(revokedFiles()).containsExactly(5L, 5L);
+        assertThat(core.evictions()).map(lost -> lost.node() + " " + lost.ino()).containsExactly("render7/n1 5", "render7/n2 5");
         assertThat(outcome(lockFile(WRITER, 6, LockFile.Kind.TRY))).isEqualTo(Outcome.HELD);
     }
 
@@ -92,5 +93,16 @@ class LateReaderTest extends ServerWithReader {
         assertThat(outcome(lockFile(READER, 7, LockFile.Kind.WAIT))).isEqualTo(Outcome.DONE);
         requestNr = waits[0] - 1;
         assertThat(replies).doesNotContainKey(lockFile(READER, 5, LockFile.Kind.WAIT));
+    }
+
+    @Test
+    void a_sleeping_reader_is_evicted_for_a_named_file_and_returns_at_once() {
+        lockFile(READER, 5, LockFile.Kind.TRY);
+        running.remove(READER);
+        pass(Duration.ofSeconds(10), () -> false);
+        long wanted = lockFile(WRITER, 5, LockFile.Kind.WAIT);
+        assertThat(pass(EVICTED_WITHIN, () -> replies.containsKey(wanted))).isLessThan(SECOND);
+        assertThat(core.evictions().getFirst().ino()).isEqualTo(5);
+        assertThat(register(READER + 1).hasRegistered()).isTrue();
     }
 }
