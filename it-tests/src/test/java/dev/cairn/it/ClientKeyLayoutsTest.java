@@ -107,7 +107,8 @@ class ClientKeyLayoutsTest {
             }
             assertReaderWorks();
             assertThat(keys()).doesNotContain("evictions");
-            Scratch.eventually(() -> assertThat(a.cairn("status", "--events", a.mount).out()).containsPattern("render7/.* lost a file lock.*large"));
+            Scratch.eventually(() -> assertThat(a.cairn("status", "--events", a.mount).out())
+                    .containsPattern("render7/.* lost a file lock.*large"));
         }
     }
 

@@ -261,7 +261,7 @@ final class AdminOrders {
             case WAITS_TAKEN -> reply.setWaitsTaken(said.getWaitsTaken());
             case VOLUME_FULL -> reply.setVolumeFull(said.getVolumeFull());
             case WAITS_FAILED -> reply.setWaitsFailed(said.getWaitsFailed());
-            case CONTENTS -> throw new AdminCall.Refusal(Errno.EBUSY, "too many commands with this client key follow the recalls; end some");
+            case CONTENTS -> throw new AdminCall.Refusal(Errno.EBUSY, "too many commands of this key follow the recalls; end some");
             default -> throw new AdminCall.Refusal(Errno.EINTR, "interrupted");
         }
     }

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.NullMarked;
 
@@ -8,29 +9,27 @@ import org.jspecify.annotations.NullMarked;
 /// waits. docs/design/slow-clients.md has the design. Safe for all threads.
 @NullMarked
 public final class RunningReads {
-    private static final Runnable PINNED = () -> {};
-
     /// For an unpinned read, the result of [Request#exemptPages].
-    private final Map<Request, Runnable> reads = new ConcurrentHashMap<>();
+    private final Map<Request, Optional<Runnable>> reads = new ConcurrentHashMap<>();
 
     void begin(Request request) {
-        reads.put(request, PINNED);
+        reads.put(request, Optional.empty());
     }
 
     /// Returns whether the read has lost its pin.
     boolean end(Request request) {
         var exemption = reads.remove(request);
-        if (exemption == null || exemption.equals(PINNED)) {
+        if (exemption == null || exemption.isEmpty()) {
             return false;
         }
-        exemption.run();
+        exemption.get().run();
         return true;
     }
 
     /// It takes the reads of all files, because a lock may need a commit, and a commit waits for every pin.
     public void unpinAll() {
         for (var request : reads.keySet()) {
-            reads.computeIfPresent(request, (_, exemption) -> exemption.equals(PINNED) ? unpin(request) : exemption);
+            reads.computeIfPresent(request, (_, exemption) -> exemption.or(() -> Optional.of(unpin(request))));
         }
     }
 
