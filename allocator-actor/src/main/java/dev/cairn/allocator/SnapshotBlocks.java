@@ -89,6 +89,38 @@ public final class SnapshotBlocks {
         return now.born.removeWithin(extent);
     }
 
+    /// The parts of the range that this snapshot has, and that the live volume has let go of. A replay finds them kept too, however
+    /// far [#reclaim] has come, because that frees no block of an existing snapshot.
+    public List<Extent> claimable(int snapshot, Extent range) {
+        var later = parts(snapshot, count());
+        var found = new ExtentSet();
+        later.forEach(part -> part.died.within(range.start(), range.end(), Integer.MAX_VALUE).forEach(found::add));
+        later.forEach(part -> part.born.within(range.start(), range.end(), Integer.MAX_VALUE).forEach(found::exclude));
+        return found.toList();
+    }
+
+    /// Takes back the death of [#claimable] blocks. Their birth stays: as newborn blocks, the next unlink would free them under the
+    /// snapshots that have them. The snapshots since their death count as having them too.
+    public void revive(Extent extent) {
+        kept.remove(extent);
+        for (int snapshot = 0; snapshot < count(); snapshot++) {
+            var period = periods.get(snapshot);
+            for (var revived : period.died.removeWithin(extent)) {
+                // They may have been counted with a period that is a deleted part by now. A new count follows in that case.
+                period.uniqueBlocks -= before(snapshot).parts()
+                        .mapToLong(part -> part.born.blocksWithin(revived.start(), Math.min(revived.end(), period.countedEnd))).sum();
+                period.formerUniqueBlocks = Math.max(0, period.formerUniqueBlocks - revived.count());
+            }
+            period.deleted.forEach(part -> part.died.exclude(extent));
+        }
+    }
+
+    /// The first parts of the range that have come into use since the newest snapshot.
+    public List<Extent> recent(Extent range, int extentsMax) {
+        return periods.isEmpty() ? List.of(range)
+                : periods.getLast().parts().flatMap(part -> part.born.within(range.start(), range.end(), extentsMax).stream()).toList();
+    }
+
     private void addDied(int snapshot, Extent extent) {
         var period = periods.get(snapshot);
         period.died.add(extent);

@@ -32,6 +32,9 @@ class SnapshotBlocksTest {
         for (int step = 1; step <= 400; step++) {
             int changes = random.nextInt(10) == 0 ? 600 : 10;
             random.ints(changes, 0, BLOCKS - 4).forEach(block -> change(new Extent(block, 1 + random.nextInt(seed))));
+            for (int left = snapshots.isEmpty() ? 0 : 3; left > 0; left--) {
+                takeBack(random.nextInt(snapshots.size()), new Extent(random.nextInt(BLOCKS - 40), 40));
+            }
             if (random.nextInt(6) >= snapshots.size()) {
                 snapshots.add((BitSet) live.clone());
                 both.forEach(SpacePools::createSnapshot);
@@ -43,6 +46,7 @@ class SnapshotBlocksTest {
             sliced.reclaim(step % 40 == 0 ? Long.MAX_VALUE : random.nextInt(40));
             unfinished += sliced.dataSnapshots().isReclaiming() ? 1 : 0;
             compare(step % 40 == 0);
+            compareFreedTogether(step % 16);
         }
         assertThat(unfinished).isGreaterThan(50);
     }
@@ -61,6 +65,21 @@ class SnapshotBlocksTest {
         }
     }
 
+    /// The snapshots between a block's death and its return count as having it.
+    private void takeBack(int snapshot, Extent range) {
+        var expected = new ExtentSet();
+        IntStream.range((int) range.start(), (int) range.end()).filter(block -> snapshots.get(snapshot).get(block) && !live.get(block))
+                .forEach(block -> expected.add(block, 1));
+        for (var pools : both) {
+            assertThat(pools.dataSnapshots().claimable(snapshot, range)).isEqualTo(expected.toList());
+            expected.toList().forEach(pools.dataSnapshots()::revive);
+        }
+        for (var blocks : expected.toList()) {
+            live.set((int) blocks.start(), (int) blocks.end());
+            snapshots.subList(snapshot, snapshots.size()).forEach(later -> later.set((int) blocks.start(), (int) blocks.end()));
+        }
+    }
+
     private long usedWithout(int snapshot) {
         var used = (BitSet) live.clone();
         IntStream.range(0, snapshots.size()).filter(index -> index != snapshot).mapToObj(snapshots::get).forEach(used::or);
@@ -75,7 +94,6 @@ class SnapshotBlocksTest {
             long unique = usedWithout(-1) - usedWithout(index);
             assertThat(replayed.dataSnapshots().uniqueBlocks(index)).isEqualTo(unique);
             assertThat(sliced.dataSnapshots().uniqueBlocks(index)).isBetween(finished ? unique : 0, unique);
-            compareFreedTogether(index);
             if (finished) {
                 assertThat(sliced.dataSnapshots().store(index)).isEqualTo(replayed.dataSnapshots().store(index));
             }

@@ -13,10 +13,12 @@ public final class Formats {
     public static final int V4 = 4;
     /// Parity. Needs Cairn 0.5 on every node, so a volume gets this format only when an operator asks for parity.
     public static final int V5 = 5;
+    /// Restores take blocks back from snapshots. Needs Cairn 0.9 on every node, so a volume gets this format only on request.
+    public static final int V6 = 6;
     /// The format of new volumes, and the one that `cairn upgrade` gives.
     public static final int DEFAULT = V4;
     /// The highest format that this program opens.
-    public static final int NEWEST = V5;
+    public static final int NEWEST = V6;
 
     private Formats() {}
 

@@ -66,7 +66,7 @@ public final class ReaderFilter {
             fields(ServerRequest.getDescriptor(), """
                     commit_log refill claim_merge complete_merge abandon_merge exchange_seqs process_ended contents_came take_waits
                     fail_waits await_full resize read_state fence_mount find_mount mend_totals set_limits change_snapshots cut_step_done
-                    raise_format slots_heard give_up_nodes devices_heard manage_clients get_activity"""),
+                    raise_format slots_heard give_up_nodes devices_heard manage_clients claim_blocks get_activity"""),
             fields(NodeRequest.getDescriptor(), "introduce refuse_mount exchange_events"),
             fields(DeviceRequest.getDescriptor(), "write flush start_write_back discard verify"));
 
@@ -82,7 +82,7 @@ public final class ReaderFilter {
             fields(FollowMap.getDescriptor(), """
                     slow_devices damaged ended claims_job in_use verifies verified salvage compacts finished_round verifying"""),
             fields(TotalCounts.getDescriptor(), "counts limits"),
-            fields(GetSnapshots.getDescriptor(), "wanted_name count_freed"),
+            fields(GetSnapshots.getDescriptor(), "wanted_name count_freed describe_blocks"),
             fields(ManageCopies.getDescriptor(), """
                     add remove force policy dry_run wants_map without_data_chunks replaced scrubbed sync_journal cancel"""),
             fields(ExchangeSummaries.getDescriptor(), "own"),

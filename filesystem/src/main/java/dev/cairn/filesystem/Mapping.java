@@ -58,6 +58,11 @@ public record Mapping(long first, long count, long place, int flags) {
         return new Mapping(from, end - from, offline() ? place : physicalAt(from), flags);
     }
 
+    /// The part that lies in these blocks of the device, which it covers.
+    public Mapping partAt(Extent blocks) {
+        return new Mapping(first + blocks.start() - place, blocks.count(), blocks.start(), flags);
+    }
+
     public Extent blocks() {
         return new Extent(place, count);
     }

@@ -724,6 +724,12 @@ public final class MemoryVolume {
         }
 
         @Override
+        public List<Extent> claimData(int snapshotNr, List<Extent> blocks) {
+            // The server gives this answer too when there is no such snapshot.
+            return List.of();
+        }
+
+        @Override
         public void returnData(Extent extent) {
             returns.set((int) extent.start(), (int) extent.end());
         }

@@ -5,6 +5,7 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.run.RunSet;
+import java.util.List;
 
 /// What an [Operation] sees of the volume while it runs: the newest state of every item, its own changes included.
 /// One thread, one attempt. Any method may throw [NotReady]; then the attempt leaves no trace and is made again later.
@@ -13,6 +14,10 @@ import dev.cairn.transaction.run.RunSet;
 public interface Tx extends ReadTx {
     /// An inode group is so many consecutive inode numbers, under one lock.
     int GROUP_INODES = 1024;
+    /// Of one [#claimData]: 64 MiB, whose checksums fit the margin that a transaction keeps for one operation.
+    int CLAIM_BLOCKS_MAX = 16 << 10;
+    /// The server grants no more at once, for the same reason.
+    int CLAIM_EXTENTS_MAX = 512;
 
     // ---- locks
 
@@ -128,6 +133,10 @@ public interface Tx extends ReadTx {
 
     /// Reserved blocks are referred to by items of this transaction from now on.
     void referData(Extent reserved);
+
+    /// Takes data blocks of a snapshot back, and returns those that no live file has. The operation must make items refer to all of
+    /// them, or fail. This is its one question to the server, so each attempt gets the first answer. Needs format 6.
+    List<Extent> claimData(int snapshotNr, List<Extent> blocks);
 
     /// Reserved blocks were not needed.
     void returnData(Extent reserved);

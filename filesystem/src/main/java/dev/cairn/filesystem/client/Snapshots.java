@@ -1,9 +1,14 @@
 package dev.cairn.filesystem.client;
 
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.client.HeldSnapshots.Lease;
+import dev.cairn.filesystem.data.SharedBlocks;
 import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.proto.BlockStates;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.ServerReply;
@@ -189,6 +194,28 @@ public final class Snapshots {
             }
         }
         return null;
+    }
+
+    /// What the server's account says of data blocks. A server before version 0.9 does not answer that, and none answers a reader.
+    public Optional<BlockStates> describe(List<Extent> blocks) {
+        var asked = GetSnapshots.newBuilder().setAfterNr(Integer.MAX_VALUE).addAllDescribeBlocks(Extent.messages(blocks));
+        return blocks.isEmpty() || client.isReader() ? Optional.empty()
+                : Optional.of(list(asked)).filter(SnapshotList::hasBlockStates).map(SnapshotList::getBlockStates);
+    }
+
+    /// Those blocks of a live file that freeing would leave to a snapshot. The newest snapshot has them in the same file, unless a
+    /// restore has taken them back. Only the server knows those.
+    public ExtentSet shared(ReadTx newest, long ino, List<Mapping> live) {
+        var blocks = live.stream().map(Mapping::blocks).toList();
+        var states = newest.format() >= Formats.V6 ? describe(blocks) : Optional.<BlockStates>empty();
+        var shared = new ExtentSet();
+        if (states.isPresent()) {
+            blocks.forEach(shared::include);
+            Extent.of(states.get().getRecentList()).forEach(shared::exclude);
+        } else {
+            live.forEach(extent -> SharedBlocks.of(newest, ino, extent).forEach(part -> shared.include(part.blocks())));
+        }
+        return shared;
     }
 
     private <T> T operate(Function<Tx, T> body) {

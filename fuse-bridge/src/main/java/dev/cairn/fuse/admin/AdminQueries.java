@@ -3,6 +3,7 @@ package dev.cairn.fuse.admin;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.MessageLite;
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.filesystem.Attributes;
@@ -14,7 +15,6 @@ import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.client.Snapshots;
 import dev.cairn.filesystem.data.FileData;
-import dev.cairn.filesystem.data.SharedBlocks;
 import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Page;
@@ -86,11 +86,12 @@ final class AdminQueries {
                     return add(rows, (offline ? row.setOffline(true).setDataVersion(place) : row.setPhysical(place)).build());
                 }));
         var rows = reply.getMapExtentsBuilder().setMore(page.more());
-        // A block that the live file and any snapshot have is in the newest snapshot too.
         var snapshot = call.asked.getMapExtents().getSnapshots() ? call.request.calls.client.snapshots.openNewest() : null;
+        var shared = snapshot == null ? null : call.request.calls.client.snapshots.shared(snapshot, call.ino(),
+                page.rows().stream().filter(row -> !row.getOffline()).map(AdminQueries::mapping).toList());
         for (var row : page.rows()) {
             if (snapshot == null || row.getOffline()) rows.addRows(row);
-            else splitAtSnapshot(snapshot, call.ino(), row, rows);
+            else splitAtSnapshot(shared, row, rows);
         }
         if (call.asked.getMapExtents().getCopies()) {
             var whole = List.copyOf(rows.getRowsList());
@@ -115,10 +116,15 @@ final class AdminQueries {
         }).toList();
     }
 
-    private static void splitAtSnapshot(ReadTx snapshot, long ino, MapExtentsReply.Row row, MapExtentsReply.Builder into) {
-        var live = new Mapping(row.getLogical(), row.getCount(), row.getPhysical(), 0);
+    private static Mapping mapping(MapExtentsReply.Row row) {
+        return new Mapping(row.getLogical(), row.getCount(), row.getPhysical(), 0);
+    }
+
+    private static void splitAtSnapshot(ExtentSet inSnapshots, MapExtentsReply.Row row, MapExtentsReply.Builder into) {
+        var live = mapping(row);
         long at = live.first();
-        for (var shared : SharedBlocks.of(snapshot, ino, live)) {
+        for (var blocks : inSnapshots.within(live.place(), live.blocks().end(), Integer.MAX_VALUE)) {
+            var shared = live.partAt(blocks);
             if (at < shared.first()) into.addRows(part(row, live.slice(at, shared.first())));
             into.addRows(part(row, shared).setInSnapshot(true));
             at = shared.end();

@@ -75,7 +75,8 @@ final class AdminTable {
             case SUM_TREE -> new Row(LOOK, ANYONE, AdminScans::sumTree);
 
             case GET_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, (call, reply) ->
-                    reply.setSnapshots(call.request.calls.client.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest())));
+                    reply.setSnapshots(call.request.calls.client.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest()
+                            .clearDescribeBlocks())));
             case CHANGE_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminRestores::changeSnapshots);
             case RESTORE_OFFLINE -> new Row(SNAPSHOTS, ANYONE, AdminRestores::restoreOffline);
             case RESTORE_GUARD -> new Row(QUESTION, ANYONE, AdminRestores::setGuard);

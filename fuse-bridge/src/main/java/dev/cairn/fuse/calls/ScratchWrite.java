@@ -8,6 +8,7 @@ import dev.cairn.filesystem.data.ScratchWrites;
 import dev.cairn.filesystem.data.SharedBlocks;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.transaction.Errno;
+import java.util.List;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -41,7 +42,7 @@ final class ScratchWrite {
         if (block == null) throw Errno.ENOSPC.failure();
         request.mayWait();
         var shared = inSnapshot(block);
-        if (shared != null && shared.online()) throw Errno.ENOSPC.failure();
+        if (shared != null ? shared.online() : isKeptOtherwise(block)) throw Errno.ENOSPC.failure();
         boolean parks = shared != null;
         try {
             writing.step((tx, plan) -> atEnd && ScratchWrites.end(tx, ino) != offset ? Outcome.AGAIN
@@ -56,6 +57,12 @@ final class ScratchWrite {
     private Mapping inSnapshot(Mapping block) {
         var snapshot = calls.client.snapshots.openNewest();
         return snapshot == null ? null : SharedBlocks.of(snapshot, ino, block).stream().findFirst().orElse(null);
+    }
+
+    /// A snapshot may have the block in another file, from which a restore has taken it back.
+    private boolean isKeptOtherwise(Mapping block) {
+        var snapshot = calls.client.snapshots.openNewest();
+        return snapshot != null && !calls.client.snapshots.shared(snapshot, ino, List.of(block)).isEmpty();
     }
 
     private void returnTo(Mapping block) {

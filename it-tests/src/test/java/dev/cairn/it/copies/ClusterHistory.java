@@ -3,13 +3,17 @@ package dev.cairn.it.copies;
 import static dev.cairn.it.copies.Scheduler.SECOND;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceException;
 import dev.cairn.block.Formats;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SweepStep;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.server.core.ServerCore;
+import dev.cairn.quorum.server.decision.Decision;
 import dev.cairn.quorum.server.persistence.DiskEvidence;
 import dev.cairn.quorum.server.persistence.FirstState;
 import dev.cairn.quorum.server.persistence.RecoveryChoice;
@@ -91,6 +95,18 @@ class ClusterHistory extends World {
 
     /// The slots have the batch, which has led to this state.
     void journalled(List<ServerEvent> batch, ServerState state) {}
+
+    Decision decide(ServerCore core, ServerState state, ServerRequest request) {
+        return core.decide(request, time.nowNanos());
+    }
+
+    /// Returns whether the program has spent its turn on a step of this kind of history.
+    boolean playsOwnStep(Machine machine, String path) throws DeviceException {
+        return false;
+    }
+
+    /// A scrub or a verification is about to make this step, and waits for the return.
+    void beforeSweep(SweepStep step) {}
 
     long newRid() {
         return ++lastRid;
@@ -325,7 +341,12 @@ class ClusterHistory extends World {
     /// The new replica of one block is bad as well. Repair has no checksums, so only the verification saves the last good one.
     private void removeThePartnerOfARottenDisk() {
         await("no file is archived", () -> isRepaired(original) && !archivedStamps().isEmpty());
-        var archived = archivedStamps();
+        removeThePartnerOfARottenDisk(archivedStamps(), () -> {});
+    }
+
+    /// @param archived the stamps that rot
+    /// @param meanwhile runs when the removal has begun
+    void removeThePartnerOfARottenDisk(Set<Integer> archived, Runnable meanwhile) {
         int chosen = any(List.copyOf(archived));
         var holders = new ArrayList<>(disks.stream().filter(disk -> IntStream.of(disk.cached).anyMatch(cell -> cell == chosen)).toList());
         Collections.shuffle(holders, random);
@@ -338,6 +359,7 @@ class ClusterHistory extends World {
                 .filter(cell -> rotten.cached[cell] != 0 && archived.contains(rotten.cached[cell])).forEach(rotten::rot);
         toGarble.add(chosen);
         commands.manage(machines.getFirst(), ManageCopies.newBuilder().addRemove(device(partner).getNr()));
+        meanwhile.run();
         if (oneIn(2)) {
             time.sleep(upTo(5 * SECOND));
             rotten.node.die(true, upTo(3 * SECOND));

@@ -87,6 +87,9 @@ final class FileProgram {
             var directory = "d" + (world.oneIn(6) ? world.random.nextInt(World.ADDRESSES) : mount.node().nr) + "/";
             var path = directory + "f" + world.random.nextInt(2);
             try {
+                if (world.playsOwnStep((Machine) mount.node(), path)) {
+                    continue;
+                }
                 switch (world.onlyEmptyFiles ? 0 : world.random.nextInt(world.playsParity() ? 18 : 10)) {
                     case 0, 1 -> write(directory + ARCHIVED + ledger.newStamp());
                     case 2 -> read(path);
@@ -170,7 +173,7 @@ final class FileProgram {
         return bytes(path.substring(0, path.indexOf('/')));
     }
 
-    private static byte[] name(String path) {
+    static byte[] name(String path) {
         return bytes(path.substring(path.indexOf('/') + 1));
     }
 
@@ -190,7 +193,7 @@ final class FileProgram {
         return (found != null ? found : Namespace.mkdir(tx, Inode.ROOT_INO, directoryName(path), 0755, Creator.ROOT, now())).ino;
     }
 
-    private void run(Hold hold, DataPin pin, Consumer<Tx> attempt, Runnable effect) {
+    void run(Hold hold, DataPin pin, Consumer<Tx> attempt, Runnable effect) {
         var error = mount.run(hold, pin, tx -> {
             attempt.accept(tx);
             seq = tx.seq();
@@ -201,7 +204,7 @@ final class FileProgram {
     }
 
     /// Runs an operation on the file with the number [#ino], which is 0 if there is none.
-    private void onFile(String path, Consumer<Tx> attempt, Runnable effect) {
+    void onFile(String path, Consumer<Tx> attempt, Runnable effect) {
         run(Hold.ALLOCATE, null, tx -> {
             directory(tx, path);
             ino = find(tx, path);
@@ -213,7 +216,7 @@ final class FileProgram {
         }
     }
 
-    private void changed(String path, List<Integer> stamps) {
+    void changed(String path, List<Integer> stamps) {
         world.say(() -> "mount %x of %s in transaction %d: %s is %s".formatted(mount.rid(), mount.node().id, seq, path, stamps));
         ledger.changed(mount.rid(), seq, path, stamps);
     }
@@ -308,7 +311,7 @@ final class FileProgram {
             plan.release();
         }
         if (fsync(rid) && ledger.snapshots.values().stream()
-                .noneMatch(files -> files.getOrDefault(path, List.of()).contains(expected.getFirst()))) {
+                .flatMap(files -> files.values().stream()).noneMatch(stamps -> stamps.contains(expected.getFirst()))) {
             returnToParkedBlock();
         }
         run(Hold.MODIFY, null, tx -> ScratchWrites.abandon(tx, ino, parked), () -> {});

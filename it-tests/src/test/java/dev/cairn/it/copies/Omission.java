@@ -78,7 +78,24 @@ enum Omission {
     /// The allocator does not hear that a commit has put its freed blocks into quarantine.
     CLUSTER_QUARANTINE(Kind.UNRECOVERABLE),
     /// No mount can verify.
-    CLUSTER_VERIFICATION(Kind.GOOD_COPY_DROPPED);
+    CLUSTER_VERIFICATION(Kind.GOOD_COPY_DROPPED),
+
+    // A RestoreHistory plays the following ones, in the order of its invariants.
+
+    /// A mount hears that it has got every block that it has claimed.
+    RESTORE_TAKES_ONLY_KEPT_BLOCKS(Kind.OVERLAP),
+    /// A restore takes a partial block back too.
+    RESTORE_COPIES_PARTIAL_BLOCKS(Kind.SILENT_LOSS),
+    /// A checkpoint lacks the claims.
+    RESTORE_CHECKPOINT_HAS_CLAIMS(Kind.REPLAY),
+    /// The server takes a repeated claim for a new one.
+    RESTORE_REPEAT_GETS_FIRST_ANSWER(Kind.REPLAY),
+    /// The server does not hear that a commit frees the blocks of a failed operation's claim.
+    RESTORE_ABANDONED_CLAIM_IS_FREED(Kind.SPACE),
+    /// A restore claims the blocks of the file that it replaces before their freeing is committed.
+    RESTORE_COMMITS_THE_REMOVAL(Kind.NEEDLESS_COPY),
+    /// A claim names a snapshot that only counts as having the blocks, so the server does not know when the real source goes.
+    RESTORE_RESTARTS_VERIFICATION(Kind.GOOD_COPY_DROPPED);
 
     final Kind harm;
     /// Not null: the rule matters so seldom that the search for its harm plays this race more often than other histories do.

@@ -63,7 +63,8 @@ final class RealMount extends Link.Caller implements Submitter, MountListener {
         cache = new BlockCache(reading.device(Role.METADATA), World.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty());
         current = new Registration();
         scrubber = new SimulatedScrubber(machine.id, this::chunks, world.time, this::spawn,
-                SimulatedScrubber.of(this, this::status, reading, world.time, damage -> world.say(() -> "the scrub finds " + damage)),
+                SimulatedScrubber.of(this, this::status, reading, world.time, damage -> world.say(() -> "the scrub finds " + damage),
+                        world::beforeSweep),
                 machine.directory.verifications);
         compactor = new SimulatedCompactor(this, this::status, reading, world.time, this::spawn, () -> world.count("compaction moves"));
         later(new MountEvent.Start(0));

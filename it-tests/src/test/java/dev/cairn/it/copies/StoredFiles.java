@@ -64,7 +64,7 @@ final class StoredFiles {
         return ChunkIo.of(ChunkMap.of(map.build()), media);
     }
 
-    private SnapshotTx open(Manifest manifest) {
+    SnapshotTx open(Manifest manifest) {
         return new SnapshotTx(new CommittedItems(manifest, metadataIo.device(Role.METADATA), World.FSID, 1 << 20), 0,
                 dataIo.device(Role.DATA), state.report(), 0, state.format());
     }

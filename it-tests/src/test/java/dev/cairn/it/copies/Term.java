@@ -109,7 +109,7 @@ final class Term extends Link.Caller {
         if (request.hasFollowMap() && world.omits(Omission.CLUSTER_VERIFICATION)) {
             request = request.toBuilder().setFollowMap(request.getFollowMap().toBuilder().clearVerifies()).build();
         }
-        return core.decide(request, world.time.nowNanos());
+        return world.decide(core, state, request);
     }
 
     private void carryOut(Decision decision, boolean ticks) {

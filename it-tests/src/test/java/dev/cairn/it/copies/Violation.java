@@ -28,6 +28,8 @@ final class Violation extends AssertionError {
         /// Fsynced data is gone or unreadable, and no command has said so beforehand.
         SILENT_LOSS,
         SPACE,
+        /// A restore has copied a whole block that only snapshots had.
+        NEEDLESS_COPY,
         TOO_MUCH_REPAIR,
         REPLAY
     }

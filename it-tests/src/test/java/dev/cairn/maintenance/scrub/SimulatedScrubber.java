@@ -56,7 +56,8 @@ public final class SimulatedScrubber {
     /// The real sweeps and inspections. They leave no notes in the files, because those have the time of day.
     ///
     /// @param mount has to wait for the end of each operation
-    public static Reading of(Submitter mount, Supplier<MountStatus> status, ChunkIo io, Waiting time, Consumer<Damage> found) {
+    public static Reading of(Submitter mount, Supplier<MountStatus> status, ChunkIo io, Waiting time, Consumer<Damage> found,
+            Consumer<SweepStep> beforeSweep) {
         var view = new ScrubView(mount, status, io, time, () -> true);
         var sweeps = new Sweeps(view);
         var inspection = new Inspection(view, new Repair(view), found);
@@ -73,6 +74,7 @@ public final class SimulatedScrubber {
 
             @Override
             public Swept sweep(SweepStep order) {
+                beforeSweep.accept(order);
                 enter();
                 try {
                     return sweeps.step(order);

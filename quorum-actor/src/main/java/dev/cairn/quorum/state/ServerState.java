@@ -19,6 +19,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.SlotNode;
 import dev.cairn.proto.SpaceReport;
+import dev.cairn.proto.StoredClaims;
 import dev.cairn.proto.StoredSnapshots;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.replication.map.Chunk;
@@ -53,6 +54,7 @@ public final class ServerState {
     private final LimitTable limits = new LimitTable(totals);
     private SpacePools pools;
     private SnapshotTable snapshots;
+    private ClaimTable claims;
     private final ChunkMap chunks = new ChunkMap();
     private RunTable runs = new RunTable();
     /// No event changes it, and no checkpoint has it.
@@ -110,7 +112,11 @@ public final class ServerState {
             case CHUNK_MAP_CHANGED -> changeMap(event.getChunkMapChanged());
             case CLOCK_REACHED -> clockSeconds = event.getClockReached().getUnixSeconds();
             case SNAPSHOT_CREATED -> snapshots.create(event.getSnapshotCreated(), runs.manifest());
-            case SNAPSHOT_DELETED -> snapshots.delete(event.getSnapshotDeleted());
+            case SNAPSHOT_DELETED -> {
+                snapshots.delete(event.getSnapshotDeleted());
+                claims.snapshotDeleted(event.getSnapshotDeleted());
+            }
+            case BLOCKS_CLAIMED -> claims.add(event.getBlocksClaimed());
             case SNAPSHOTS_SCHEDULED -> snapshots.setSchedule(event.getSnapshotsScheduled());
             case LIMITS_SET -> limits.set(event.getLimitsSet().getTotal(), event.getNr());
             case TOTALS_MENDED -> {
@@ -132,6 +138,7 @@ public final class ServerState {
         geometry = made;
         pools = new SpacePools(made.getMetadataBlocks(), made.getMetadataFirst(), made.getDataBlocks(), made.getDataFirst());
         snapshots = new SnapshotTable(pools, StoredSnapshots.getDefaultInstance());
+        claims = new ClaimTable(pools, snapshots, StoredClaims.getDefaultInstance());
     }
 
     private void grow(ServerEvent.VolumeGrown grown) {
@@ -180,6 +187,7 @@ public final class ServerState {
 
     private void gone(long rid) {
         for (var task : List.copyOf(tasks.values())) if (task.getRid() == rid) drop(task.getJobId());
+        claims.abandonAll(rid);
         pools.giveBack(HolderId.mount(rid));
         mounts.remove(rid);
         writers.remove(rid);
@@ -203,6 +211,7 @@ public final class ServerState {
         for (var extent : log.getDataAllocatedList()) pools.useData(holder, Extent.of(extent));
         for (var extent : log.getMetadataReturnedList()) pools.returnMetadata(holder, Extent.of(extent));
         for (var extent : log.getDataReturnedList()) pools.returnData(holder, Extent.of(extent));
+        for (long nr : log.getEndedClaimsList()) claims.commit(log.getRid(), nr, chunks.version());
         for (var extent : log.getDataFreedList()) pools.freeDataInto(holder, Extent.of(extent));
         totals.add(log.getTotalsList());
     }
@@ -269,6 +278,7 @@ public final class ServerState {
             snapshot.setGeometry(geometry).setMetadataAvail(pools.metadataAvail().encoded())
                     .setMetadataFreed(pools.metadataFreed().encoded()).setDataFree(pools.dataFree().encoded());
         if (geometry != null) snapshots.store().ifPresent(snapshot::setVolumeSnapshots);
+        if (geometry != null) claims.store().ifPresent(snapshot::setBlockClaims);
         if (parking.hasPark()) snapshot.setParking(parking);
         if (clientKeys.version() != 0) snapshot.setClientKeys(clientKeys.toMessage());
         if (chunks.version() > 0) snapshot.setChunkMap(chunks.toMessage());
@@ -310,6 +320,7 @@ public final class ServerState {
                 made.getDataFirst(), ExtentSet.decode(snapshot.getMetadataAvail()), ExtentSet.decode(snapshot.getMetadataFreed()),
                 ExtentSet.decode(snapshot.getDataFree()));
         state.snapshots = new SnapshotTable(state.pools, snapshot.getVolumeSnapshots());
+        state.claims = new ClaimTable(state.pools, state.snapshots, snapshot.getBlockClaims());
         if (snapshot.hasChunkMap()) {
             state.chunks.apply(snapshot.getChunkMap());
             state.pools.restoreShare(HolderId.UNPLACED, state.unplaced(Role.METADATA), state.unplaced(Role.DATA));
@@ -446,6 +457,10 @@ public final class ServerState {
         return snapshots;
     }
 
+    public ClaimTable claims() {
+        return claims;
+    }
+
     public RunTable runs() {
         return runs;
     }
@@ -497,6 +512,7 @@ public final class ServerState {
     public void unusedData(BiConsumer<String, Extent> visitor) {
         pools.dataFree().forEach((start, count) -> visitor.accept("free", new Extent(start, count)));
         pools.dataSnapshots().kept().forEach((start, count) -> visitor.accept("kept for a snapshot", new Extent(start, count)));
+        claims.all().forEach(claim -> Extent.of(claim.getBlocksList()).forEach(blocks -> visitor.accept("claimed for a restore", blocks)));
         for (var holder : pools.holders())
             pools.dataShare(holder).forEach((start, count) -> visitor.accept("in the share of " + holder, new Extent(start, count)));
     }
@@ -507,6 +523,11 @@ public final class ServerState {
     public void verify() {
         if (geometry == null) return;
         pools.verify(this::placeRuns);
+        claims.all().forEach(claim -> {
+            if (!mounts.containsKey(claim.getRid()) || !Extent.of(claim.getBlocksList()).stream().allMatch(pools::dataIsUsed))
+                throw new IllegalStateException("mount %016x has claimed blocks, but is gone, or they have another place as well"
+                        .formatted(claim.getRid()));
+        });
         var holders = pools.holders();
         holders.remove(HolderId.JOURNAL);
         holders.remove(HolderId.UNPLACED);

@@ -1,6 +1,8 @@
 package dev.cairn.quorum.state;
 
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.SpacePools;
+import dev.cairn.block.Extent;
 import dev.cairn.proto.CountFreed;
 import dev.cairn.proto.FreedCounted;
 import dev.cairn.proto.Manifest;
@@ -159,6 +161,17 @@ public final class SnapshotTable {
 
     public Optional<SnapshotInfo> named(String name) {
         return all().filter(info -> info.getName().equals(name)).findFirst();
+    }
+
+    boolean has(int nr) {
+        return rows.containsKey(nr);
+    }
+
+    /// The parts of these data blocks that a restore from the snapshot can take back. There are none once it is deleted.
+    public List<Extent> claimable(int nr, List<Extent> blocks) {
+        var found = new ExtentSet();
+        if (has(nr)) blocks.forEach(range -> pools.dataSnapshots().claimable(index(nr), range).forEach(found::include));
+        return found.toList();
     }
 
     public Manifest manifest(int nr) {

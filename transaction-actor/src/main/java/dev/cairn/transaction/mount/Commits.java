@@ -240,7 +240,7 @@ final class Commits {
         var commit = CommitLog.newBuilder().setTransactionSeq(transaction.seq).addAllTotals(transaction.totals.messages())
                 .setWantsInodes(transactions.inodeGroups.low()).addAllDataAllocated(Extent.messages(transaction.dataReferred))
                 .addAllDataFreed(Extent.messages(transaction.dataFreed.toList())).addAllDataReturned(Extent.messages(transaction.dataReturned))
-                .setDataWanted(transaction.dataWanted);
+                .setDataWanted(transaction.dataWanted).addAllEndedClaims(transaction.endedClaims);
         var run = written.run();
         replacedRuns = List.of();
         if (run != null) {

@@ -221,6 +221,7 @@ final class Operations {
     }
 
     private void end(Operation operation, Prerequisites lacking, Errno errno) {
+        transactions.endClaim(lacking, false);
         giveBack(lacking);
         operation.failed(errno);
     }

@@ -3,6 +3,7 @@ package dev.cairn.transaction.state;
 import dev.cairn.allocator.SpaceTerms.Shortage;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.BlockRange;
+import dev.cairn.proto.ClaimBlocks;
 import dev.cairn.proto.LockName;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
@@ -48,6 +49,7 @@ public final class Attempt implements Tx {
     /// How many of the reserved blocks are replacements.
     private long replacements;
     private boolean usesScratch;
+    private boolean usesClaim;
     /// The reservation that found no block had to leave so many in hand; -1 when none has failed.
     private long failedAtFloor;
     private final List<Extent> reserved = new ArrayList<>();
@@ -80,6 +82,7 @@ public final class Attempt implements Tx {
         awaitsCommit = false;
         replacements = 0;
         usesScratch = false;
+        usesClaim = false;
         failedAtFloor = -1;
         locks.clear();
         seq = mount.open.seq;
@@ -96,6 +99,7 @@ public final class Attempt implements Tx {
         for (int i = 0; i < added.size(); i++) open.totals.add(added.get(i).total, added.get(i).counts);
         // Most operations are about names and attributes.
         if (!referred.isEmpty() || !returned.isEmpty() || !freed.isEmpty()) moveData(open);
+        mount.endClaim(lacking, usesClaim);
         if (!contentsCame.isEmpty()) mount.contentsCame.addAll(contentsCame);
         forget();
     }
@@ -479,6 +483,14 @@ public final class Attempt implements Tx {
     @Override
     public void referData(Extent blocks) {
         referred.add(blocks);
+    }
+
+    @Override
+    public List<Extent> claimData(int snapshotNr, List<Extent> blocks) {
+        var claim = ClaimBlocks.newBuilder().setSnapshotNr(snapshotNr).addAllBlocks(Extent.messages(blocks));
+        var answer = ask(ServerRequest.newBuilder().setClaimBlocks(claim));
+        usesClaim = true;
+        return Extent.of(answer.getBlocksClaimed().getBlocksList());
     }
 
     @Override

@@ -23,6 +23,8 @@ public final class Transaction {
     public final ExtentSet dataFreed = new ExtentSet();
     /// Blocks of the share that the commit gives back to the server; filled when the transaction is frozen.
     public List<Extent> dataReturned = List.of();
+    /// The request numbers of the claims whose blocks items refer to, or [#dataFreed] has.
+    public final List<Long> endedClaims = new ArrayList<>();
     public long dataWanted;
     /// See [Tx#cut].
     final Set<Long> cutFiles = new HashSet<>();

@@ -159,6 +159,15 @@ public final class Transactions {
         inodeCount = newInodeCount;
     }
 
+    /// An operation ends. If it has a claim, the open transaction ends that, and frees the blocks unless the operation has used them.
+    public void endClaim(Prerequisites ofOperation, boolean used) {
+        var answer = ofOperation.answer;
+        if (answer == null || answer.getBlocksClaimed().getBlocksCount() == 0) return;
+        ofOperation.answer = null;
+        open.endedClaims.add(answer.getRequestNr());
+        if (!used) Extent.of(answer.getBlocksClaimed().getBlocksList()).forEach(open.dataFreed::add);
+    }
+
     // ---- when to commit
 
     /// Whether an operation that changes something may start in the open transaction: its items must fit the blocks in
@@ -187,7 +196,7 @@ public final class Transactions {
     }
 
     private long extents() {
-        return open.dataFreed.extents() + share.dataReferredExtents();
+        return open.dataFreed.extents() + share.dataReferredExtents() + open.endedClaims.size();
     }
 
     /// The transaction whose commit ends next.

@@ -25,6 +25,7 @@ record CommitDesk(ServerState state, RequestValidator validator, ManifestNews ma
         }
         var log = ServerEvent.LogRecorded.newBuilder().setRid(rid).addAllReplacedInlineRuns(commit.getReplacedInlineRunsList())
                 .addAllDataAllocated(commit.getDataAllocatedList()).addAllDataFreed(commit.getDataFreedList())
+                .addAllEndedClaims(commit.getEndedClaimsList())
                 .addAllDataReturned(commit.getDataReturnedList()).addAllMetadataReturned(commit.getMetadataReturnedList())
                 .addAllTotals(commit.getTotalsList()).setQuarantines(commit.getQuarantines()).setEndsQuarantine(commit.getEndsQuarantine());
         if (commit.hasRun()) log.setRun(commit.getRun()).setUnixSeconds(unixMillis.getAsLong() / 1000);

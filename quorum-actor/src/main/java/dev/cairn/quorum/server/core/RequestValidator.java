@@ -50,7 +50,20 @@ final class RequestValidator {
         var leaving = new ArrayList<>(commit.getDataAllocatedList());
         leaving.addAll(commit.getDataReturnedList());
         var wrong = takenFrom(share, leaving, "data", holder);
-        return wrong != null ? wrong : freedData(share, commit);
+        if (wrong == null) wrong = freedData(share, commit);
+        return wrong != null ? wrong : claims(rid, commit);
+    }
+
+    /// A commit ends only its mount's open claims, and frees no block of a claim that stays open.
+    private String claims(long rid, CommitLog commit) {
+        var ended = new HashSet<Long>();
+        for (long nr : commit.getEndedClaimsList())
+            if (!ended.add(nr) || state.claims().find(rid, nr).isEmpty()) return "claim %d is ended, but it is not open".formatted(nr);
+        if (commit.getDataFreedCount() == 0 || state.claims().all().findAny().isEmpty()) return null;
+        var freed = new ExtentSet(Extent.of(commit.getDataFreedList()));
+        return state.claims().all().filter(claim -> claim.getRid() != rid || !ended.contains(claim.getRequestNr()))
+                .flatMap(claim -> Extent.of(claim.getBlocksList()).stream()).filter(freed::overlaps).findFirst()
+                .map(blocks -> "data blocks %s are freed, but a restore has claimed them".formatted(blocks)).orElse(null);
     }
 
     /// Whether the extents are in the set, each block once.

@@ -65,6 +65,7 @@ public final class ServerCore {
     private final SizeDesk size;
     private final ChunkDesks chunks;
     private final SnapshotDesk snapshots;
+    private final BlockClaimHandler claims;
     private final FormatDesk formats;
     private final CutDesk cuts;
     private final ReaderDesk readers;
@@ -114,6 +115,7 @@ public final class ServerCore {
         chunks = new ChunkDesks(state, settings, leases::lives, leases::isHeard, nodes, timeOfDay);
         size = new SizeDesk(state, capacity, chunks.mirror);
         snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0, snapshotLeases);
+        claims = new BlockClaimHandler(state);
         formats = new FormatDesk(state, chunks.mirror);
         cuts = new CutDesk(state, snapshots, leases, lockTable, horizon, formats, clock);
         totals = new TotalsDesk(state);
@@ -283,7 +285,9 @@ public final class ServerCore {
                     ofMount(request, nowNanos, () -> archive.heard(draft, request, nowNanos));
             case AWAIT_FULL -> ofMount(request, nowNanos, () -> freeing.heard(request, nowNanos));
             case CUT_STEP_DONE -> ofMount(request, nowNanos, () -> cuts.reported(draft, request));
-            case GET_SNAPSHOTS -> ofMount(request, nowNanos, () -> draft.reply(request, snapshots.list(request.getGetSnapshots(), nowNanos)));
+            case GET_SNAPSHOTS -> ofMount(request, nowNanos,
+                    () -> draft.reply(request, claims.withBlockStates(request, snapshots.list(request.getGetSnapshots(), nowNanos))));
+            case CLAIM_BLOCKS -> ofMount(request, nowNanos, () -> claims.claim(draft, request));
 
             case COMMIT_LOG -> once(request, nowNanos, () -> commits.commit(draft, request, request.getCommitLog(), nowNanos));
             case REFILL -> once(request, nowNanos, () -> commits.refill(draft, rid, nr, request.getRefill(), nowNanos));

@@ -51,7 +51,8 @@ final class VerificationDesk {
         for (var pass : follow.getVerifiedList()) {
             var device = maps.map().device(pass.getDevice());
             if (device != null && pass.getVersion() != 0 && pass.getVersion() == device.getVerifyVersion()) {
-                maps.change(draft, DeviceTransitions.endPass(device, !pass.getIncomplete()));
+                maps.change(draft, DeviceTransitions.endPass(device,
+                        !pass.getIncomplete() && !mayMissRestoredBlocks(device) && !state.claims().hasClaimWithoutSnapshot()));
             }
         }
     }
@@ -94,7 +95,7 @@ final class VerificationDesk {
         var change = ChunkMapDelta.newBuilder();
         for (var device : map.devices()) {
             boolean asked = VerificationState.of(device).isRunning();
-            if (VerificationState.of(device).hasBegun() && mayBeSkipped(device)) {
+            if ((VerificationState.of(device).hasBegun() && mayBeSkipped(device)) || (asked && mayMissRestoredBlocks(device))) {
                 change.addDevices(DeviceTransitions.resetVerification(device));
             } else if (!awaits(device.getNr())) {
                 if (asked) {
@@ -142,6 +143,10 @@ final class VerificationDesk {
                 .flatMapToInt(Chunk::deviceNumbers).filter(nr -> nr != device.getNr()).distinct()
                 .forEach(nr -> change.addDevices(DeviceTransitions.suspect(map.device(nr))));
         maps.change(draft, change);
+    }
+
+    private boolean mayMissRestoredBlocks(VolumeDevice device) {
+        return state.claims().mayHaveHiddenBlocksFrom(device.getVerifyVersion());
     }
 
     private boolean staysOut(VolumeDevice device) {
