@@ -7,6 +7,7 @@ import dev.cairn.proto.MirrorPulled;
 import dev.cairn.text.Json;
 import dev.cairn.trees.mirror.PullObserver;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -123,11 +124,14 @@ class MirrorFailureTest {
     void a_refused_promotion_leaves_the_mirror_as_it_was() throws IOException {
         sites.shell("head -c 30M /dev/zero >source/film");
         var earlier = pull().getSnapshot();
-        sites.shell("rm source/film");
-        pull();
-        sites.shell("fallocate -l %d target/filler".formatted(sites.target.toFile().getUsableSpace() - (24 << 20)));
-        assertFails(promote("--dry-run", "--snapshot", earlier), "the restore needs", "not promoted");
-        assertFails(promote("--snapshot", earlier), "the restore needs", "not promoted");
+        // The reader keeps the blocks in a live file, so the restore would have to copy them.
+        try (var _ = Files.newInputStream(sites.target.resolve("copy/film"))) {
+            sites.shell("rm source/film");
+            pull();
+            sites.shell("fallocate -l %d target/filler".formatted(sites.target.toFile().getUsableSpace() - (24 << 20)));
+            assertFails(promote("--dry-run", "--snapshot", earlier), "the restore needs", "not promoted", "cairn snapshot hold " + earlier);
+            assertFails(promote("--snapshot", earlier), "the restore needs", "not promoted");
+        }
         sites.cairn("mirror", "status", sites.target).orFail();
         pull();
         promote().orFail();

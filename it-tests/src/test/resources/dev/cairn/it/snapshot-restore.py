@@ -156,7 +156,7 @@ def refusals():
     sh('head -c 2M /dev/zero >limited; chown 5 limited')
     cairn('project', '-r', '7', 't/d')
     cairn('snapshot', 'create', 'good', mount)
-    sh('echo junk | tee t/a >t/z; rm -r large limited t/d; ln -s ../outside t/d')
+    sh('echo junk | tee t/a >t/z; mv large in-use; echo more >>in-use; rm -r limited t/d; ln -s ../outside t/d')
     cairn('retain', '--until', 'forever', 't/z')
     before, outside = walk(mount), walk(mount, 'outside')
     refusal = cairn('snapshot', 'restore', 'good', 't', code=1)

@@ -96,8 +96,8 @@ public record WholeBlocks(long fileBytes, List<Stretch> stretches, long nextBloc
         return shared;
     }
 
-    /// Fills holes of a live file with those blocks of this page that only snapshots have. The caller repeats that until the result
-    /// is empty, or it has all blocks. EPERM unless the file is this user's, and EINVAL unless it has the size of the snapshot's file.
+    /// Fills holes of a live file with those blocks of this page that only snapshots have. There may be more after a result of
+    /// [Tx#CLAIM_EXTENTS_MAX] extents. EPERM unless the file is this user's, and EINVAL unless it has the size of the snapshot's file.
     ///
     /// @param snapshotNr of the snapshot from which this page was read
     /// @return the extents that the file has got

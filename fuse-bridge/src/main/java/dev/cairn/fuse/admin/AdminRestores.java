@@ -1,10 +1,15 @@
 package dev.cairn.fuse.admin;
 
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.block.Extent;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Credentials;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.OfflineContents;
+import dev.cairn.filesystem.data.WholeBlocks;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.calls.AttributeGuard;
 import dev.cairn.fuse.calls.RemovalGuard;
@@ -16,7 +21,11 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.UndoSnapshots;
+import dev.cairn.transaction.mount.Operation;
+import java.util.ArrayList;
+import java.util.List;
 import org.jspecify.annotations.NullMarked;
 
 /// The admin requests with which any user restores from a snapshot.
@@ -66,15 +75,85 @@ final class AdminRestores {
     }
 
     /// A file in a snapshot can be opened only for reading, so the request proves the right to its contents.
-    static void restoreOffline(AdminCall call, AdminReply.Builder reply) {
+    private static int snapshotNrOfFile(AdminCall call) {
         var buffer = call.request.buffer;
         if (!SnapshotNodes.isInSnapshot(buffer.node()) || buffer.isAboutSnapshotsDirectory()) {
             throw Errno.EINVAL.failure();
         }
+        int nr = call.request.calls.client.snapshots.tagged(SnapshotNodes.tag(buffer.node())).getNr();
+        call.request.calls.handles.requireOfSnapshot(buffer.argU64(FuseProtocol.IOCTL_HANDLE), nr);
+        return nr;
+    }
+
+    /// The answer for a directory is empty, and only tells the caller that it may ask.
+    static void surveyBlocks(AdminCall call, AdminReply.Builder reply) {
+        if (!call.request.isInSnapshot()) {
+            throw Errno.EINVAL.failure();
+        }
+        call.request.mayWait();
+        var asked = call.asked.getSurveyBlocks();
+        var client = call.request.calls.client;
+        WholeBlocks page = call.read(OperationKind.GETATTR, tx -> Attributes.get(tx, call.ino()).isRegular()
+                ? WholeBlocks.of(tx, call.ino(), asked.getFirstBlock()) : new WholeBlocks(0, List.of(), 0));
+        var survey = reply.getBlocksSurveyedBuilder().setNextBlock(page.nextBlock());
+        var others = new ExtentSet();
+        page.extents().forEach(extent -> others.include(extent.blocks()));
+        for (var shared : sharedWithLiveFile(client, page, asked.getLiveIno())) {
+            survey.addSharedBuilder().setStart(shared.first()).setCount(shared.count());
+            others.exclude(shared.blocks());
+        }
+        if (asked.getAsksServer()) {
+            var kept = client.snapshots.describe(others.toList()).map(states -> Extent.of(states.getKeptList())).orElse(List.of());
+            kept.forEach(others::exclude);
+            survey.setKeptBlocks(Extent.blocks(kept)).addAllInUse(Extent.messages(others.toList()));
+        }
+    }
+
+    private static List<Mapping> sharedWithLiveFile(VolumeClient client, WholeBlocks page, long ino) {
+        var extents = page.extents();
+        var shared = new ArrayList<Mapping>();
+        if (ino == 0 || extents.isEmpty()) {
+            return shared;
+        }
+        long next = extents.getFirst().first();
+        do {
+            long first = next;
+            WholeBlocks live = client.run("restore", Operation.Hold.READ, null, tx -> WholeBlocks.of(tx, ino, first));
+            shared.addAll(page.sharedWith(live));
+            next = live.nextBlock();
+        } while (next != 0 && next < extents.getLast().end());
+        return shared;
+    }
+
+    /// The page is read without a lease. The server grants a claim only while the snapshot exists, which proves the page right.
+    static void takeBackBlocks(AdminCall call, AdminReply.Builder reply) {
+        int nr = snapshotNrOfFile(call);
+        var calls = call.request.calls;
+        var buffer = call.request.buffer;
+        var asked = call.asked.getTakeBackBlocks();
+        var page = WholeBlocks.of(calls.client.snapshots.open(nr), SnapshotNodes.ino(buffer.node()), asked.getFirstBlock());
+        long blocks = 0;
+        List<Mapping> given;
+        do {
+            given = call.run(OperationKind.RESTORE, tx -> {
+                if (!calls.handles.isOpenForWriting(asked.getIntoIno())) {
+                    throw Errno.EBADF.failure();
+                }
+                return page.giveTo(tx, nr, asked.getIntoIno(), buffer.uid(), Time.now());
+            });
+            blocks += given.stream().mapToLong(Mapping::count).sum();
+        } while (given.size() >= Tx.CLAIM_EXTENTS_MAX);
+        if (blocks > 0) {
+            call.request.dropPages(asked.getIntoIno(), 0, page.fileBytes());
+        }
+        reply.getBlocksTakenBackBuilder().setBlocks(blocks).setNextBlock(page.nextBlock());
+    }
+
+    static void restoreOffline(AdminCall call, AdminReply.Builder reply) {
+        int nr = snapshotNrOfFile(call);
+        var buffer = call.request.buffer;
         var calls = call.request.calls;
         var asked = call.asked.getRestoreOffline();
-        int nr = calls.client.snapshots.tagged(SnapshotNodes.tag(buffer.node())).getNr();
-        calls.handles.requireOfSnapshot(buffer.argU64(FuseProtocol.IOCTL_HANDLE), nr);
         var snapshot = calls.client.snapshots.open(nr);
         var saved = Attributes.get(snapshot, SnapshotNodes.ino(buffer.node()));
         var contents = OfflineContents.of(snapshot, saved);

@@ -28,7 +28,7 @@ final class AdminTable {
     static boolean changes(AdminRequest.BodyCase request) {
         return switch (request) {
             case SYNC_MOUNT, BRING_CONTENTS, READ_BLOCK, LIST_WAITS -> false;
-            case CHANGE_SNAPSHOTS, RESTORE_OFFLINE -> true;
+            case CHANGE_SNAPSHOTS, RESTORE_OFFLINE, TAKE_BACK_BLOCKS -> true;
             default -> row(request).ioctl == ORDER || row(request).ioctl == ARCHIVE;
         };
     }
@@ -79,6 +79,9 @@ final class AdminTable {
                             .clearDescribeBlocks())));
             case CHANGE_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminRestores::changeSnapshots);
             case RESTORE_OFFLINE -> new Row(SNAPSHOTS, ANYONE, AdminRestores::restoreOffline);
+            // By restoring and deleting again and again, a user could keep any readable data from expiring.
+            case TAKE_BACK_BLOCKS -> new Row(SNAPSHOTS, OPERATOR, AdminRestores::takeBackBlocks);
+            case SURVEY_BLOCKS -> new Row(QUESTION, OPERATOR, AdminRestores::surveyBlocks);
             case RESTORE_GUARD -> new Row(QUESTION, ANYONE, AdminRestores::setGuard);
             case FIND_WRITERS -> new Row(QUESTION, ANYONE, AdminRestores::findWriters);
             case DIFF_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminScans::diffSnapshots);

@@ -36,7 +36,7 @@ class CopyHistoryTest {
 
     @Tag("slow")
     @ParameterizedTest
-    @EnumSource(names = "NONE|MOVE_.*|CLUSTER_.*|PARITY_.*", mode = EnumSource.Mode.MATCH_NONE)
+    @EnumSource(names = "NONE|MOVE_.*|CLUSTER_.*|PARITY_.*|RESTORE_.*", mode = EnumSource.Mode.MATCH_NONE)
     void a_rule_that_is_taken_out_is_missed(Omission omission) {
         seeds.assertMissed(omission, SEARCH_MAX);
     }

@@ -13,6 +13,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
@@ -84,6 +85,28 @@ final class SnapshotSteps {
         run.nodes.cairn(other, "snapshot", "restore", "--no-snapshot", name, path).orFail();
         ReadSteps.compareContents(run.side(node).resolve(file), bytes);
         Files.delete(run.side(node).resolve(file));
+    }
+
+    /// A partly overwritten file gets a held snapshot's blocks back, and is then changed. The snapshot keeps its version.
+    static void takeBack(Run run) throws IOException {
+        // The first such step raises the format, which needs every slot.
+        CopySteps.makeWhole(run);
+        SpaceSteps.makeRoom(run);
+        int node = run.anyNode();
+        var file = run.side(node).resolve(run.newName());
+        var bytes = run.anyBytes(3 * 4096 + run.anyLength(1 << 18));
+        Descriptor.create(file, bytes);
+        var name = create(run);
+        run.nodes.cairn(node, "snapshot", "hold", name).orFail();
+        Files.writeString(file, "overwritten", StandardOpenOption.WRITE);
+        assertThat(run.nodes.cairn(node, "snapshot", "restore", "--upgrade", "--no-snapshot", name, file).orFail().out())
+                .contains("took back");
+        run.nodes.cairn(run.nodes.after(node), "snapshot", "release", name).orFail();
+        ReadSteps.compareContents(run.side(run.nodes.after(node)).resolve(file.getFileName()), bytes);
+        Files.writeString(file, "appended", StandardOpenOption.APPEND);
+        Files.writeString(file, "overwritten", StandardOpenOption.WRITE);
+        Files.delete(file);
+        ReadSteps.compareContents(run.snapshot(run.anyNode(), name).resolve("side").resolve(file.getFileName()), bytes);
     }
 
     /// A mode that one machine gives to `.snapshots` is that of all machines, and root still gets in.

@@ -44,6 +44,7 @@ final class Steps {
             new Kind("range-locks", 5, LockSteps::rangeLocks),
             new Kind("counter", 2, LockSteps::counter),
             new Kind("snapshot-restore", 3, SnapshotSteps::restore),
+            new Kind("take-back", 3, SnapshotSteps::takeBack),
             new Kind("retain", 6, RetentionSteps::retain),
             new Kind("end-retention", 6, RetentionSteps::end),
             new Kind("snapshot", 8, SnapshotSteps::create),

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Makes a test volume as kill -9 leaves it, and the manifest of its files. Run it as root, once for each new format.
 #
-#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity|points|mirror|keys] writes NAME.tar.zst and NAME.manifest.gz beside this script
+#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity|points|mirror|keys|restored] writes NAME.tar.zst and NAME.manifest.gz beside this script
 #
 #   everything  one of everything; needs format 2 or later, and includes snapshots and recorded sums from format 3 on
 #   power-cut   a file whose synced contents are in the journal only; for format 1
@@ -11,6 +11,7 @@
 #   points      as copies, with a snapshot and two restore points; needs version 0.6 or later
 #   mirror      two machines with a volume each, of which the second mirrors the first; needs version 0.7 or later
 #   keys        as copies, with a client key and a revoked one; needs version 0.8 or later
+#   restored    files that have taken their blocks back from a held snapshot; needs version 0.9 or later
 set -euo pipefail
 cairn=$(realpath "$1") name=$2 kind=${3:-everything} here=$(dirname "$(realpath "$0")")
 work=$(mktemp -d) loops=() owned=false
@@ -101,6 +102,14 @@ elif [ "$kind" = mirror ]; then
     download 10000 500000; download 510000 1000000
     pull
     "$cairn" sync "$work/m1"
+elif [ "$kind" = restored ]; then
+    mkdir files
+    for file in deleted overwritten; do seq 20000 >files/$file; done
+    "$cairn" snapshot create good .
+    "$cairn" snapshot hold good .
+    rm files/deleted
+    echo junk | dd of=files/overwritten conv=notrunc status=none
+    "$cairn" snapshot restore --upgrade good files
 elif $owned; then
     mkdir files
     for nr in $(seq 600); do printf '%4095s\n' "block $nr"; done >files/large

@@ -356,6 +356,21 @@ def stored_mirror(name):
     cairn('compare', 'm0', 'm1/archive')
 
 
+def stored_restore(name):
+    """Deleting the restored files frees nothing that the held snapshot has."""
+    unpack(name)
+    cairn('up', '--state', 'state', 'm')
+    compare(name, 'm')
+    same(ask('upgrade', 'm')['format'], 6)
+    refused('is held', 'snapshot', 'delete', 'good', 'm')
+    shutil.rmtree('m/files')
+    consistent('m')
+    same(int(ask('snapshot', 'restore', 'good', 'm/files')['copied_bytes']), 2 * 4096)
+    for file in 'deleted', 'overwritten':
+        same(read('m/files/' + file), run('seq', 20000))
+    consistent('m')
+
+
 def stored_disks(name):
     """The disks of two machines bring the volume back without any state."""
     unpack(name, 'old')

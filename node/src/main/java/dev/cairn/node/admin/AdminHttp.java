@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import com.google.protobuf.MessageOrBuilder;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
+import dev.cairn.block.Formats;
 import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.cluster.MachineRows;
 import dev.cairn.node.config.NodeConfig;
@@ -276,7 +277,8 @@ public final class AdminHttp implements AutoCloseable {
                 case "revoke" -> new ClientOrders(node.volume()).revoke(query.getOrDefault("name", ""));
                 default -> throw new IllegalArgumentException("want do=list, add or revoke");
             };
-            case "/upgrade" -> _ -> orders().upgrade();
+            case "/upgrade" -> query -> orders().upgrade(query.containsKey("format") ? Integer.parseInt(query.get("format"))
+                    : Formats.DEFAULT);
             case "/slots" -> query -> orders().change(SlotChange.parse(query.getOrDefault("do", ""), query.getOrDefault("slot", "")));
             case "/scrub" -> query -> switch (query.getOrDefault("do", "")) {
                 case "start" -> scrubber().start(bytes(query, "rate").orElse(0), flag(query, "restart"));

@@ -1,7 +1,6 @@
 package dev.cairn.node.admin;
 
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.node.layout.LocalDevices;
@@ -113,8 +112,8 @@ sealed class VolumeOrders permits ClusterOrders {
         member().disks.awaitIn();
     }
 
-    FormatRaised upgrade() throws IOException {
-        var raised = RunningUpgrade.run(volume.devices().label(), volume.keyring(), volume.question(), Formats.DEFAULT);
+    FormatRaised upgrade(int format) throws IOException {
+        var raised = RunningUpgrade.run(volume.devices().label(), volume.keyring(), volume.question(), format);
         LOG.info("the volume had format {} and has format {} now", raised.getFormatBefore(), raised.getFormat());
         return raised;
     }

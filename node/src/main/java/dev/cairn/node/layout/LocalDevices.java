@@ -235,7 +235,7 @@ public final class LocalDevices extends PairDevices implements DeviceSizes, Slot
 
     @Override
     public int format() {
-        // The newest format cannot rise under this program, so the devices need not be asked.
+        // The journal is the same in all later formats, so the devices need not be asked.
         if (label().format() < Formats.DEFAULT) read();
         return label().format();
     }

@@ -309,7 +309,8 @@ public final class MountCore {
             case LOCKS_RELEASED, IN_USE_TAKEN, FILE_LOCK -> {}
             case ACTIVITY_SURVEY, FAREWELL_TAKEN, HORIZON, USERS_FOUND, RESIZED, MOUNT_FOUND, MOUNTS_SEEN, STATE_PART, MOUNT_FENCED, TOTALS_READ,
                  TOTALS_MENDED, LIMITS_SET, SNAPSHOTS, SNAPSHOTS_CHANGED, CONTENTS, WAITS_LISTED, WAITS_TAKEN, WAITS_FAILED, VOLUME_FULL,
-                 FORMAT_RAISED, MAP_FOLLOWED, GATES_WANTED, COPIES_REPORT, CLIENTS_REPORT, PARKED, BLOCKS_CLAIMED, BODY_NOT_SET -> log.warn("the server answered {} with {}", asked.request.getBodyCase(), reply.getBodyCase());
+                 FORMAT_RAISED, MAP_FOLLOWED, GATES_WANTED, COPIES_REPORT, CLIENTS_REPORT, PARKED, BLOCKS_CLAIMED, BODY_NOT_SET ->
+                    log.warn("the server answered {} with {}", asked.request.getBodyCase(), reply.getBodyCase());
             case null -> {}     // as above
         }
     }

@@ -10,13 +10,16 @@ import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.RestoreOffline;
 import dev.cairn.proto.StatMoreReply;
+import dev.cairn.proto.TakeBackBlocks;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotNodes;
 import java.io.IOException;
 import java.io.RandomAccessFile;
+import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.NullMarked;
 
@@ -24,6 +27,7 @@ import org.jspecify.annotations.NullMarked;
 @NullMarked
 final class FileContents {
     private static final long STEP_BYTES = 16 << 20;
+    private static final int COMPARED_BYTES = 256 << 10;
 
     private FileContents() {}
 
@@ -56,7 +60,7 @@ final class FileContents {
                 && statMore(live).getRetained() != 0;
     }
 
-    /// Whether [#copy] only refers to the copy in a tier.
+    /// Whether [#referToTier] would succeed.
     static boolean staysOffline(HeldFile saved) throws IOException {
         return askOffline(saved, RestoreOffline.newBuilder());
     }
@@ -111,31 +115,74 @@ final class FileContents {
         }
         return saved.status().mtime().equals(live.status().mtime())
                 && (askOffline(saved, RestoreOffline.newBuilder().setEqualIno(live.status().ino()))
-                        || Files.mismatch(saved.path(), live.path()) < 0);
+                        || haveSameBytes(saved, live));
     }
 
-    /// Holes stay holes, and offline files stay offline.
-    static void copy(HeldFile saved, HeldFile empty, LongConsumer copiedBytes) throws IOException {
-        long size = saved.status().bytes();
-        try (var from = FileChannel.open(saved.path()); var to = new RandomAccessFile(empty.path().toFile(), "rw")) {
-            if (askOffline(saved, RestoreOffline.newBuilder().setIntoIno(empty.status().ino()))) {
-                return;
+    /// The blocks that a restore has taken back need no reading.
+    private static boolean haveSameBytes(HeldFile saved, HeldFile live) throws IOException {
+        var shared = new SharedRanges(saved, live.status().ino());
+        try (var one = new RandomAccessFile(saved.path().toFile(), "r"); var other = new RandomAccessFile(live.path().toFile(), "r")) {
+            for (long at = 0; at < saved.status().bytes(); ) {
+                var stretch = shared.at(at);
+                long end = stretch.isShared() ? stretch.end() : Math.min(stretch.end(), at + COMPARED_BYTES);
+                if (!stretch.isShared() && !Arrays.equals(read(one, at, end), read(other, at, end))) {
+                    return false;
+                }
+                at = end;
             }
+            return other.length() == saved.status().bytes();
+        }
+    }
+
+    private static byte[] read(RandomAccessFile file, long from, long end) throws IOException {
+        return Channels.newInputStream(file.getChannel().position(from)).readNBytes((int) (end - from));
+    }
+
+    /// Gives a new file the contents as references to a tier's copy. Returns false if they cannot stay offline.
+    static boolean referToTier(HeldFile saved, HeldFile empty) throws IOException {
+        return askOffline(saved, RestoreOffline.newBuilder().setIntoIno(empty.status().ino()));
+    }
+
+    /// Fills holes of a file of the same size with the whole blocks that only snapshots have. Returns their bytes.
+    static long takeBack(HeldFile saved, HeldFile into, LongConsumer doneBytes) throws IOException {
+        long bytes = 0;
+        var order = TakeBackBlocks.newBuilder().setIntoIno(into.status().ino());
+        do {
+            var page = client(saved).ask(AdminRequest.newBuilder().setTakeBackBlocks(order)).getBlocksTakenBack();
+            bytes += page.getBlocks() * Sizes.BLOCK_BYTES;
+            doneBytes.accept(page.getBlocks() * Sizes.BLOCK_BYTES);
+            order.setFirstBlock(page.getNextBlock());
+        } while (order.getFirstBlock() != 0);
+        return bytes;
+    }
+
+    /// Copies the data at whose offsets the new file has holes. The snapshot's holes stay holes.
+    ///
+    /// @param present the new file's extents
+    /// @param spared is left out too
+    static void copy(HeldFile saved, FileChannel to, ExtentMap present, SharedRanges spared, LongConsumer doneBytes) throws IOException {
+        long size = saved.status().bytes();
+        try (var from = FileChannel.open(saved.path())) {
             var extents = new ExtentMap(client(saved), 0, size);
             for (long at = 0; at < size; ) {
                 var span = extents.at(at);
-                if (span.isHole()) {
-                    at = span.end();
+                var there = present.at(at);
+                var stretch = spared.at(at);
+                long end = Math.min(span.end(), Math.min(there.end(), stretch.end()));
+                if (span.isHole() || !there.isHole() || stretch.isShared()) {
+                    at = end;
                     continue;
                 }
-                long bytes = from.transferTo(at, Math.min(STEP_BYTES, span.end() - at), to.getChannel().position(at));
-                if (bytes <= 0) {
-                    throw new IOException("the snapshot's file ends at byte " + at + " of " + size);
+                // The new file's extents count whole blocks, so they are asked again only when this range is complete.
+                while (at < end) {
+                    long bytes = from.transferTo(at, Math.min(STEP_BYTES, end - at), to.position(at));
+                    if (bytes <= 0) {
+                        throw new IOException("the snapshot's file ends at byte " + at + " of " + size);
+                    }
+                    at += bytes;
+                    doneBytes.accept(bytes);
                 }
-                at += bytes;
-                copiedBytes.accept(bytes);
             }
-            to.setLength(size);
         }
     }
 }

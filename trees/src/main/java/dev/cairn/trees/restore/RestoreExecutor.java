@@ -2,7 +2,9 @@ package dev.cairn.trees.restore;
 
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.repair.SortedStore;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
@@ -14,12 +16,14 @@ import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.items.Key;
 import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.ArrayDeque;
 import java.util.UUID;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
@@ -33,9 +37,15 @@ public final class RestoreExecutor {
     static final String OPEN = "a program has it open for writing: stop the program, and run the restore again";
     private static final String CHANGED = "it has changed since the plan, and stays as it is: look at it, and run the restore again";
 
+    /// A mount frees removed files only a few times a second, so partly overwritten files wait for that together. These limits keep
+    /// the time short for which their names are missing.
+    private static final int WAITING_FILES_MAX = 128;
+    private static final long WAITING_BYTES_MAX = 16L << 30;
+
     public interface Listener {
         void done(RestoreStep step);
 
+        /// So many bytes were copied or taken back.
         void copied(long bytes);
 
         /// The caller's rights do not reach to all attributes of this file.
@@ -49,6 +59,9 @@ public final class RestoreExecutor {
         void run(RestoreStep step) throws IOException;
     }
 
+    /// A temporary file that lacks only the blocks of the removed file which it replaces.
+    private record WaitingFile(RestoreStep step, Path temporary, HeldFile file, long takenBytes) {}
+
     private final RestorePlan plan;
     private final FileAttributes attributes;
     private final int undoNr;
@@ -59,6 +72,9 @@ public final class RestoreExecutor {
     private final SortedStore ownCtimes;
     /// By directory, the hash of its attributes since an earlier step has restricted it.
     private final SortedStore ownHashes;
+    private final ArrayDeque<WaitingFile> waiting = new ArrayDeque<>();
+    /// What the present step has taken back.
+    private long takenBytes;
     private int guardFd;
     private boolean hasFailed;
 
@@ -83,18 +99,124 @@ public final class RestoreExecutor {
                 throw new IOException(readable + " has been replaced since the plan: run the restore again");
             }
             plan.forEach(step -> attempt(step, this::delete), step -> {
+                if (!mayJoinWaiting(step)) {
+                    finishWaiting();
+                }
+                takenBytes = 0;
                 // Without a snapshot, a file that could not be restored may have its last good copy under a newer name.
                 boolean keeps = step.getAction() == Action.DELETE && undoNr == 0 && hasFailed && !plan.removesFirst()
                         && EntryNames.databaseOf(RestorePlan.name(step)).isEmpty();
                 if (keeps) {
                     listener.done(step.toBuilder().setAction(Action.KEEP).build());
                     leaveAlone(step);
+                } else if (needsOwnRemoval(step)) {
+                    attempt(step, this::beginReplacement);
                 } else if (attempt(step, this::perform)) {
-                    listener.done(step);
+                    done(step);
                 }
             });
         } finally {
             Libc.close(guardFd);
+            finishWaiting();
+        }
+    }
+
+    private void done(RestoreStep step) {
+        listener.done(step.toBuilder().setKeptBytes(takenBytes).clearSharedBytes().build());
+    }
+
+    /// Whether the file that the step replaces has blocks which the restored one needs.
+    private boolean needsOwnRemoval(RestoreStep step) {
+        return step.getSharedBytes() > 0 && !plan.removesFirst();
+    }
+
+    /// A log has to know whether its database was restored.
+    private boolean mayJoinWaiting(RestoreStep step) {
+        return needsOwnRemoval(step) && waiting.size() < WAITING_FILES_MAX && EntryNames.databaseOf(RestorePlan.name(step)).isEmpty()
+                && step.getCopyBytes() + waiting.stream().mapToLong(one -> one.step.getCopyBytes()).sum() <= WAITING_BYTES_MAX;
+    }
+
+    /// All that needs a read or a free block is done before the live file goes.
+    private void beginReplacement(RestoreStep step) throws IOException {
+        if (waiting.isEmpty()) {
+            plan.donors.awaitFreed();
+        }
+        var dir = plan.live.enter(step.getDir());
+        var temporary = EntryNames.newTemporary(RestorePlan.name(step));
+        try (var saved = saved(step); var _ = attributes.unlock(dir)) {
+            asPlanned(step, dir).close();
+            var file = dir.make(temporary, HeldFile.REGULAR, 0);
+            try {
+                fill(saved, file, step.getIno());
+                remove(step, dir, null);
+            } catch (IOException | RuntimeException e) {
+                file.close();
+                Files.deleteIfExists(dir.path().resolve(temporary));
+                throw e;
+            }
+            waiting.add(new WaitingFile(step, temporary, file, takenBytes));
+        }
+    }
+
+    private void finishWaiting() {
+        while (!waiting.isEmpty()) {
+            var next = waiting.remove();
+            takenBytes = next.takenBytes;
+            try (var _ = next.file) {
+                finishReplacement(next);
+                done(next.step);
+            } catch (IOException e) {
+                leaveAlone(next.step);
+                listener.failed(RestorePlan.path(next.step), "its newer version has been removed, but " + RestorePlan.reason(e));
+            }
+        }
+    }
+
+    private void finishReplacement(WaitingFile next) throws IOException {
+        var dir = plan.live.enter(next.step.getDir());
+        var name = RestorePlan.name(next.step);
+        try (var _ = attributes.unlock(dir)) {
+            try (var saved = saved(next.step)) {
+                plan.donors.awaitFreed();
+                fill(saved, next.file, 0);
+                attributes.apply(saved, next.file);
+                require(TreeCalls.rename(dir.path().resolve(next.temporary), dir.path().resolve(name), false));
+                plan.links.pair(saved, next.file, next.step.getDir(), name);
+            } finally {
+                Files.deleteIfExists(dir.path().resolve(next.temporary));
+            }
+        }
+    }
+
+    /// Gives a temporary file the contents that it lacks.
+    ///
+    /// @param sparedIno the blocks that this live file has are left out; 0: none are
+    private void fill(HeldFile saved, HeldFile file, long sparedIno) throws IOException {
+        var _ = attributes.unlock(file);
+        long size = saved.status().bytes();
+        try (var to = new RandomAccessFile(file.path().toFile(), "rw")) {
+            if (to.length() == 0 && FileContents.referToTier(saved, file)) {
+                return;
+            }
+            if (plan.takesBlocksBack && size >= Sizes.BLOCK_BYTES) {
+                to.setLength(size);
+                takenBytes += FileContents.takeBack(saved, file, listener::copied);
+                if (sparedIno == 0) {
+                    requireRoomForRest(saved);
+                }
+            }
+            FileContents.copy(saved, to.getChannel(), new ExtentMap(FileContents.client(file), 0, to.length()),
+                    new SharedRanges(saved, sparedIno), listener::copied);
+            to.setLength(size);
+        }
+    }
+
+    /// A copy that the plan has not expected must not fill the volume.
+    private void requireRoomForRest(HeldFile saved) throws IOException {
+        long restBytes = FileContents.allocatedBytes(saved) - takenBytes;
+        if (restBytes > Sizes.BLOCK_BYTES && restBytes > plan.scope.root().toFile().getUsableSpace()) {
+            throw new IOException("there is no room for a copy of the blocks that another file still has: stop the programs that "
+                    + "have the newer version open, and run the restore again");
         }
     }
 
@@ -185,8 +307,8 @@ public final class RestoreExecutor {
                 file.link(dir, temporary);
             } else {
                 if (type == HeldFile.REGULAR) {
-                    var _ = attributes.unlock(file);
-                    FileContents.copy(saved, file, listener::copied);
+                    plan.donors.awaitFreed();
+                    fill(saved, file, 0);
                 }
                 attributes.apply(saved, file);
             }
@@ -224,6 +346,8 @@ public final class RestoreExecutor {
                     : TreeCalls.rename(dir.path().resolve(replacement), path, true));
             if (!live.isDirectory() && live.status().links() > 1) {
                 noteOwnChange(live, live.status());
+            } else if (replacement == null) {
+                plan.donors.removed(step);
             }
         }
     }

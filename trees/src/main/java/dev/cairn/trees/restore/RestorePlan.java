@@ -2,9 +2,12 @@ package dev.cairn.trees.restore;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.filesystem.repair.SortedStore;
+import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.FileNames;
+import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.RestoreStep.Action;
+import dev.cairn.proto.SurveyBlocks;
 import dev.cairn.text.Reason;
 import dev.cairn.transaction.items.Key;
 import java.io.IOException;
@@ -51,11 +54,13 @@ public final class RestorePlan implements AutoCloseable {
     final FileLocations saved;
     final FileLocations live;
     final HardLinks links;
+    final BlockDonors donors;
     final FileAttributes attributes;
     final Supplier<SortedStore> scratch;
     final @Nullable UndoRule undo;
     boolean knowsWriters = true;
     boolean leavesPath;
+    boolean takesBlocksBack;
     private final SortedStore steps;
     private long count;
     private boolean removesFirst;
@@ -66,6 +71,7 @@ public final class RestorePlan implements AutoCloseable {
         saved = new FileLocations(scope.snapshot, scratch.get());
         live = new FileLocations(scope.root, scratch.get());
         links = new HardLinks(scratch, live);
+        donors = new BlockDonors(scope.root, scratch);
         attributes = new FileAttributes(saved.root);
         steps = scratch.get();
         undo = scope.undone == null ? null : new UndoRule(this, scope.undone);
@@ -89,7 +95,26 @@ public final class RestorePlan implements AutoCloseable {
         return leavesPath;
     }
 
-    /// For a quota that has no room for two versions: what is deleted or replaced goes before any file is made.
+    /// Whether the caller is an operator, and the node is new enough to take blocks back.
+    public static boolean mayTakeBlocksBack(Path snapshot) throws IOException {
+        if (!Files.isReadable(snapshot)) {
+            return false;
+        }
+        var reply = AdminIoctl.call(snapshot, AdminRequest.newBuilder().setSurveyBlocks(SurveyBlocks.getDefaultInstance()).build());
+        return !SharedRanges.isUnavailable(reply.getErrno()) && FileContents.require(reply).hasBlocksSurveyed();
+    }
+
+    /// To be called before the planning. Only the execution needs format 6.
+    public void takeBlocksBack() {
+        takesBlocksBack = true;
+    }
+
+    /// How much the steps count as copies, although files that are removed before them will give those blocks.
+    public long donatedBytes() {
+        return donors.temporaryBytes + (removesFirst ? donors.otherBytes : 0);
+    }
+
+    /// For a quota or a volume that has no room for two versions: what is deleted or replaced goes before any file is made.
     public void removeFirst() {
         removesFirst = true;
     }
@@ -115,7 +140,8 @@ public final class RestorePlan implements AutoCloseable {
                 var step = parse(steps.get(key));
                 if (wanted.test(step)) {
                     // The walk may have found an intact name of the file only later.
-                    visitor.accept(links.liveIno(step.getSavedIno()) == 0 ? step : step.toBuilder().clearCopyBytes().clearAdded().build());
+                    visitor.accept(links.liveIno(step.getSavedIno()) == 0 ? step
+                            : step.toBuilder().clearCopyBytes().clearKeptBytes().clearSharedBytes().clearAdded().build());
                 }
             });
         }

@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Credentials;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.repair.SortedStore;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
@@ -138,6 +139,9 @@ public final class RestorePlanner {
         descend(new Level(plan.saved.root, new Directory(root.status().ino(), root, plan.scope.root()), FileAttributes.inheritedGid(root)),
                 plan.scope.names().isEmpty() ? List.of(Path.of(".")) : plan.scope.names());
         newer.forEach(Key.MIN, Key.MAX, key -> judgeNewer(RestorePlan.parse(newer.get(key))));
+        if (plan.donors.areWanted()) {
+            plan.forEach(_ -> {}, plan.donors::examine);
+        }
     }
 
     /// Of the directories above the path, only missing ones are restored.
@@ -370,6 +374,10 @@ public final class RestorePlanner {
         var step = creation(parent, name, saved, live, bytes).setCopyBytes(bytes == 0 || FileContents.staysOffline(saved) ? 0 : bytes);
         if (live != null) {
             step.setFreed(removal(parent.live, name, live));
+        }
+        if (plan.takesBlocksBack && step.getCopyBytes() > 0 && saved.status().bytes() >= Sizes.BLOCK_BYTES) {
+            plan.donors.survey(saved, live != null && step.getFreed().getBytes() > 0 && live.status().links() == 1 ? step.getIno() : 0,
+                    step);
         }
         plan.links.pair(saved, null, parent.live.id, name);
         parent.getsOlderFiles = true;

@@ -2,7 +2,11 @@ package dev.cairn.trees.restore;
 
 import dev.cairn.linux.HeldFile;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -17,6 +21,9 @@ final class UndoRule implements AutoCloseable {
     private final Path restoredPath;
     private final HeldFile source;
     private final FileAttributes attributes;
+    /// The temporary files in the directory that was listed last.
+    private final List<String> temporaries = new ArrayList<>();
+    private @Nullable Path listed;
 
     UndoRule(RestorePlan plan, RestorePlan.Scope restore) throws IOException {
         this.plan = plan;
@@ -50,11 +57,30 @@ final class UndoRule implements AutoCloseable {
         }
         try (var saved = find(source, path); var live = find(plan.live.root, path)) {
             if (saved == null || live == null) {
-                return saved == null && live == null && restore.deletes();
+                return live == null && (saved == null ? restore.deletes() : isBeingReplaced(path));
             }
             return saved.status().type() == live.status().type() && (live.isDirectory() || FileContents.isUntouched(saved, live)
                     || (!attributes.differ(saved, live) && hasSameContents(saved, live, path)));
         }
+    }
+
+    /// A restore may have been killed after it has removed a partly overwritten file, and before it has named the earlier version.
+    private boolean isBeingReplaced(Path path) throws IOException {
+        var parent = Objects.requireNonNull(path.getParent());
+        if (!parent.equals(listed)) {
+            temporaries.clear();
+            try (var dir = find(plan.live.root, parent)) {
+                if (dir != null && dir.isDirectory() && Files.isReadable(dir.path())) {
+                    EntryNames.forEach(dir, name -> {
+                        if (EntryNames.isTemporary(name)) {
+                            temporaries.add(name.toString());
+                        }
+                    });
+                }
+            }
+            listed = parent;
+        }
+        return temporaries.stream().anyMatch(name -> name.startsWith(EntryNames.temporaryPrefix(path.getFileName())));
     }
 
     private boolean hasSameContents(HeldFile saved, HeldFile live, Path path) throws IOException {

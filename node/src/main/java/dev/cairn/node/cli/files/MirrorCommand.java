@@ -48,6 +48,7 @@ import java.util.Locale;
 import java.util.Objects;
 import java.util.TreeSet;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -261,6 +262,9 @@ final class MirrorCommand extends Cairn.Group {
         @Option(names = "--partial", description = "Accept a pull that lacks the files which it has skipped as unreadable.")
         boolean acceptsPartial;
 
+        @Option(names = "--upgrade", description = "With --snapshot: " + SnapshotRestoreCommand.UPGRADE_HELP)
+        boolean upgrades;
+
         @Mixin
         DryRun dryRun = new DryRun();
 
@@ -317,6 +321,13 @@ final class MirrorCommand extends Cairn.Group {
                 this.top = FileNames.text(top);
             }
 
+            private String[] restoreCommand(String name, String... options) {
+                var advice = "'cairn mirror promote --upgrade --snapshot %s %s'"
+                        .formatted(name + (acceptsPartial ? " --partial" : ""), Advice.quote(top));
+                return Stream.of(List.of("snapshot", "restore", upgrades ? "--upgrade" : "--upgrade-advice=" + advice), List.of(options),
+                        List.of(name, top)).flatMap(List::stream).toArray(String[]::new);
+            }
+
             /// The dry run's list of files is of no interest, but its refusal is. A promotion does not have the restore's options.
             @Override
             public void check(String name) {
@@ -324,7 +335,7 @@ final class MirrorCommand extends Cairn.Group {
                 var refusal = new ByteArrayOutputStream();
                 var quiet = new Environment(new PrintStream(OutputStream.nullOutputStream()), new PrintStream(refusal, true, UTF_8),
                         given.variables(), given.cwd(), given.volume());
-                if (runCommand(quiet, "snapshot", "restore", "--dry-run", "--delete", name, top) != Cairn.OK) {
+                if (runCommand(quiet, restoreCommand(name, "--dry-run", "--delete")) != Cairn.OK) {
                     refusal.toString(UTF_8).replace(UndoSnapshot.OPTION_ADVICE, "").lines().forEach(given.err()::println);
                     throw new CommandFailure("snapshot " + name + " cannot be restored, so the mirror is not promoted: remove the cause, "
                             + "or choose another --snapshot");
@@ -333,7 +344,7 @@ final class MirrorCommand extends Cairn.Group {
 
             @Override
             public void restore(String name) {
-                if (runCommand("snapshot", "restore", "--delete", name, top) != Cairn.OK) {
+                if (runCommand(restoreCommand(name, "--delete")) != Cairn.OK) {
                     throw new CommandFailure("snapshot %s has not been restored: remove the cause, and repeat 'cairn mirror promote %s'"
                             .formatted(name, Advice.quote(top)));
                 }

@@ -1,10 +1,13 @@
 package dev.cairn.node.cli.files;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.Formats;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
+import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
+import dev.cairn.node.cli.Environment;
 import dev.cairn.node.cli.UndoSnapshot;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.cli.VolumePath;
@@ -15,6 +18,7 @@ import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotRestored;
+import dev.cairn.proto.StatVolume;
 import dev.cairn.proto.SyncMount;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.store.Catalogue;
@@ -25,6 +29,8 @@ import dev.cairn.trees.restore.RestoreExecutor;
 import dev.cairn.trees.restore.RestorePlan;
 import dev.cairn.trees.restore.RestorePlanner;
 import java.io.IOException;
+import java.io.OutputStream;
+import java.io.PrintStream;
 import java.math.BigDecimal;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -47,11 +53,19 @@ import picocli.CommandLine.Parameters;
         description = {"Puts a file or a directory back in place, as a snapshot has it.", "",
             "It works with your own rights, and touches only what differs. Changed files are overwritten, and newer names stay.",
             "It first makes a snapshot, from which the restore can be undone. Files that are open for writing or change meanwhile",
-            "are left alone and named. An interrupted restore can be repeated."})
+            "are left alone and named. An interrupted restore can be repeated.", "",
+            "On a volume of format 6, a restore by root takes the snapshot's blocks back, and needs no room for a second copy."})
 @NullMarked
 final class SnapshotRestoreCommand extends VolumeCommand.Printing implements RestoreExecutor.Listener {
     /// From where moved files are renamed back.
     private enum Moves { NONE, WITHIN_PATH, ANYWHERE }
+
+    static final String UPGRADE_HELP = "Raise the volume to format 6 first, so that the restore needs no room for a second copy. "
+            + "Cairn before 0.9 cannot use the volume afterwards.";
+    /// An inode, its name, an extent and their index items take about half of this, and checksums 0.11 % of the contents. Until runs
+    /// are merged, they can take twice as much.
+    private static final long METADATA_BYTES_PER_FILE = 1200;
+    private static final long DATA_BYTES_PER_METADATA_BYTE = 450;
 
     @Parameters(index = "0", paramLabel = "NAME", description = "The snapshot's name.")
     String name = "";
@@ -78,6 +92,12 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     @Option(names = "--no-snapshot", description = "Make no snapshot first. The restore cannot be undone then.")
     boolean withoutSnapshot;
 
+    @Option(names = "--upgrade", description = UPGRADE_HELP)
+    boolean upgrades;
+
+    @Option(names = "--upgrade-advice", hidden = true, paramLabel = "COMMAND", description = "What a refusal suggests for --upgrade.")
+    @Nullable String upgradeAdvice;
+
     @Mixin
     DryRun dryRun = new DryRun();
 
@@ -86,11 +106,19 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     private final AtomicLong copiedBytes = new AtomicLong();
     private long conflicts;
     private long lackingRights;
+    private long partlyOverwritten;
+    private boolean mayTakeBack;
+    private boolean hasFormat6;
+    private boolean lacksSpace;
+    private boolean volumeLacksRoomForBoth;
+    /// Ends the message of a restore that cannot go on. It is empty if the snapshot is held.
+    private String holdAdvice = "";
 
     @Override
     public void run() throws IOException {
         var path = VolumePath.of(environment().absolute(given));
-        var snapshot = path.snapshots().resolve(SnapshotCommand.named(this, path.snapshots(), name).getName());
+        var info = SnapshotCommand.named(this, path.snapshots(), name);
+        var snapshot = path.snapshots().resolve(info.getName());
         if (Files.getFileStore(path.root()).isReadOnly()) {
             throw new CommandFailure(path.root() + " is mounted read-only: use a writable mount");
         }
@@ -98,6 +126,14 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         var scope = undoneSource == null ? new RestorePlan.Scope(snapshot, path.root(), path.names(), deletes, allowsMissing)
                 : undoScope(path, undoneSource, snapshot);
         path = new VolumePath(path.root(), scope.names());
+        mayTakeBack = RestorePlan.mayTakeBlocksBack(snapshot);
+        if (upgrades && !mayTakeBack) {
+            throw new CommandFailure("--upgrade needs root or the node's user, and a node of Cairn 0.9 or later: leave the option out");
+        }
+        // The question also commits the accident, so that the server knows which blocks the files have let go of.
+        hasFormat6 = mayTakeBack && statVolume(path.root()).getFormat() >= Formats.V6;
+        holdAdvice = info.getHeld() ? "" : "; %s'cairn snapshot hold %s %s' keeps the snapshot meanwhile"
+                .formatted(mayTakeBack ? "" : "as root, ", name, Advice.quote(path.root()));
         say("path", shown(path.live()));
         var shortage = restore(scope, path, followsMoves ? Moves.ANYWHERE : scope.deletes() ? Moves.WITHIN_PATH : Moves.NONE);
         // Newer names stay unless there is no room for both.
@@ -108,7 +144,11 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             shortage = restore(scope, path, Moves.ANYWHERE);
         }
         if (shortage.isPresent()) {
-            throw new CommandFailure("nothing has been changed: " + shortage.get() + moveAdvice(path));
+            throw new CommandFailure("nothing has been changed: " + shortage.get() + moveAdvice(path) + holdAdvice
+                    + upgradeAdvice(path));
+        }
+        if (result.getFailed() > 0 && !holdAdvice.isEmpty()) {
+            progress().warn("some files need another run" + holdAdvice);
         }
         if (json) {
             json(result);
@@ -116,6 +156,19 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             print("kept       %d newer files and directories%s", result.getKept(),
                     undoneSource != null ? "" : deletes ? ", because something could not be restored" : "; --delete removes them");
         }
+    }
+
+    private String upgradeAdvice(VolumePath path) {
+        if (!lacksSpace || hasFormat6 || upgrades) {
+            return "";
+        }
+        var options = (deletes ? " --delete" : "") + (allowsMissing ? " --allow-missing" : "") + (followsMoves ? " --follow-moves" : "")
+                + (undoneSource == null ? "" : " --undo " + undoneSource) + (withoutSnapshot ? " --no-snapshot" : "")
+                + (expectedCtimeSeconds == null ? "" : " --if-ctime " + expectedCtimeSeconds.toPlainString());
+        var command = upgradeAdvice != null ? upgradeAdvice
+                : "'cairn snapshot restore --upgrade %s %s'".formatted((options + " " + name).strip(), Advice.quote(path.live()));
+        return !mayTakeBack ? "; root can restore without a second copy"
+                : "; " + command + " needs no second copy, and raises the volume to format 6, which Cairn before 0.9 cannot use";
     }
 
     private RestorePlan.Scope undoScope(VolumePath path, String sourceName, Path before) {
@@ -138,13 +191,16 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     /// Returns why there is no room for the plan, if so.
     private Optional<String> restore(RestorePlan.Scope scope, VolumePath path, Moves moves) throws IOException {
         try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch)) {
+            if (hasFormat6 || upgrades) {
+                plan.takeBlocksBack();
+            }
             makePlan(plan, path, moves);
             requireExpectedCtime(path.live());
             var shortage = conflicts > 0 ? Optional.<String>empty() : fit(plan, path);
             if (shortage.isEmpty()) {
-                show(plan);
+                show(plan, path);
                 if (dryRun.wanted && !withoutSnapshot && changes() > result.getCreated()) {
-                    undoSnapshot(path).forecast(name);
+                    forecastUndoSnapshot(path);
                 }
                 if (!dryRun.stops(this) && changes() > 0) {
                     apply(plan, path);
@@ -152,12 +208,13 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             }
             return shortage;
         } catch (RestoreAborted e) {
-            throw new CommandFailure(String.valueOf(e.getMessage()), e);
+            throw new CommandFailure(e.getMessage() + holdAdvice, e);
         }
     }
 
     private void makePlan(RestorePlan plan, VolumePath path, Moves moves) throws IOException {
         examined.set(0);
+        partlyOverwritten = 0;
         try {
             progress().during(() -> "comparing: " + examined + " files", () -> {
                 var planner = new RestorePlanner(plan, moves != Moves.NONE, examined::incrementAndGet);
@@ -177,10 +234,15 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     private Optional<String> fit(RestorePlan plan, VolumePath path) throws IOException {
         // The blocks of replaced files do not count, because a snapshot may hold them.
         long freeBytes = Files.getFileStore(path.root()).getUsableSpace();
-        if (result.getCopiedBytes() > freeBytes) {
-            return Optional.of("the restore needs %s, and %s is free; make room, or restore a part"
-                    .formatted(Bytes.human(result.getCopiedBytes()), Bytes.human(freeBytes)));
+        if (result.getCopiedBytes() - plan.donatedBytes() > freeBytes) {
+            plan.removeFirst();
         }
+        lacksSpace = result.getCopiedBytes() - plan.donatedBytes() > freeBytes;
+        if (lacksSpace) {
+            return Optional.of("the restore needs %s, and %s is free; make room, or restore a part"
+                    .formatted(Bytes.human(result.getCopiedBytes() - plan.donatedBytes()), Bytes.human(freeBytes)));
+        }
+        volumeLacksRoomForBoth = plan.removesFirst();
         var dir = path.nearestReadableDirectory();
         if (QuotaForecast.excess(this, dir, plan).isEmpty()) {
             return Optional.empty();
@@ -213,7 +275,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         });
     }
 
-    private void show(RestorePlan plan) {
+    private void show(RestorePlan plan, VolumePath where) {
         plan.forEach(_ -> {}, step -> {
             var path = RestorePlan.path(step);
             if (step.getAction() == Action.SKIP || step.getAction() == Action.CONFLICT) {
@@ -230,20 +292,64 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             }
         });
         if (conflicts > 0) {
-            throw new CommandFailure("nothing has been changed, because of the " + result.getFailed() + " files above");
+            throw new CommandFailure("nothing has been changed, because of the " + result.getFailed() + " files above" + holdAdvice);
         }
         if (!plan.knowsWriters()) {
             progress().warn("nodes of version 0.5 and earlier do not tell which files are open: stop the writers on their machines");
         }
         if (plan.removesFirst()) {
-            say("quota", "has no room for both versions, so files are removed before the earlier ones come back");
+            say(volumeLacksRoomForBoth ? "volume" : "quota",
+                    "has no room for both versions, so files are removed before the earlier ones come back");
+        } else if (partlyOverwritten > 0) {
+            say("overlap", partlyOverwritten + " files still have blocks of their earlier versions, so each is missing for a moment");
         }
-        say("plan", changes() == 0 ? "nothing to restore" : counts("create %d, replace %d, update %d, delete %d%s; copy %s", "move"));
+        long donatedBytes = Math.min(plan.donatedBytes(), result.getCopiedBytes());
+        result.setCopiedBytes(result.getCopiedBytes() - donatedBytes).setTakenBackBytes(result.getTakenBackBytes() + donatedBytes);
+        say("plan", changes() == 0 ? "nothing to restore"
+                : counts("create %d, replace %d, update %d, delete %d%s; copy %s", "move") + takenBack(", take back "));
+        if (result.getMetadataBytes() > 0) {
+            showNeeds(where);
+        }
+        if (upgrades && !hasFormat6 && changes() > 0) {
+            say("format", "the volume gets format 6, which cannot be undone");
+        }
+    }
+
+    /// Too little metadata is no reason to refuse: the figure is an estimate, and on owned disks the metadata grows by itself.
+    private void showNeeds(VolumePath path) {
+        var free = ask(path.snapshots(), request -> request.setStatVolume(StatVolume.newBuilder().setWithoutSeq(true))).getStatVolume()
+                .getSpace().getMetadata();
+        long freeBytes = (free.getFree() + free.getHeld()) * free.getBlockBytes();
+        if (dryRun.wanted) {
+            say("needs", "%s of data, and about %s of metadata; %s and %s are free".formatted(Bytes.human(result.getCopiedBytes()),
+                    Bytes.human(result.getMetadataBytes()), Bytes.human(path.root().toFile().getUsableSpace()), Bytes.human(freeBytes)));
+        }
+        if (result.getMetadataBytes() > freeBytes) {
+            progress().warn("the restore needs about %s of metadata, and %s is free; if it runs out, add space and repeat the command"
+                    .formatted(Bytes.human(result.getMetadataBytes()), Bytes.human(freeBytes)));
+        }
+    }
+
+    private String takenBack(String label) {
+        return result.getTakenBackBytes() == 0 ? "" : label + Bytes.human(result.getTakenBackBytes());
+    }
+
+    private void raiseFormat(VolumePath path) {
+        var own = environment();
+        var quiet = new Environment(new PrintStream(OutputStream.nullOutputStream()), own.err(), own.variables(), own.cwd(), own.volume());
+        // The question's answer also tells the mount of the new format.
+        if (runCommand(quiet, "upgrade", "--json", "--format", Integer.toString(Formats.V6), FileNames.text(path.root())) != Cairn.OK
+                || statVolume(path.root()).getFormat() < Formats.V6) {
+            throw new CommandFailure("no file has been changed, because the volume has not got format 6" + holdAdvice);
+        }
     }
 
     private void apply(RestorePlan plan, VolumePath path) throws IOException {
+        if (upgrades && !hasFormat6) {
+            raiseFormat(path);
+        }
         long steps = changes();
-        var bytes = Bytes.human(result.getCopiedBytes());
+        var bytes = Bytes.human(result.getCopiedBytes() + result.getTakenBackBytes());
         boolean onlyCreates = steps == result.getCreated();
         boolean deletesNames = (deletes || undoneSource != null) && result.getDeleted() > 0;
         result.clear();
@@ -254,7 +360,10 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
                     return true;
                 });
         ask(path.nearestReadableDirectory(), request -> request.setSyncMount(SyncMount.getDefaultInstance()));
-        say("restored", counts("created %d, replaced %d, updated %d, deleted %d%s; copied %s", "moved"));
+        say("restored", counts("created %d, replaced %d, updated %d, deleted %d%s; copied %s", "moved") + takenBack(", took back "));
+        if (result.getTakenBackBytes() > 0) {
+            say("unread", "nothing has read those blocks: 'cairn scrub start %s' checks them".formatted(Advice.quote(path.root())));
+        }
         if (lackingRights > 1) {
             progress().warn((lackingRights - 1) + " more files had or have another owner or project");
         }
@@ -262,6 +371,14 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
 
     private UndoSnapshot undoSnapshot(VolumePath path) {
         return new UndoSnapshot(this, path, SnapshotKind.undoName(Instant.now(), Libc.effectiveUid()));
+    }
+
+    private void forecastUndoSnapshot(VolumePath path) {
+        try {
+            undoSnapshot(path).forecast(name);
+        } catch (CommandFailure e) {
+            throw new CommandFailure(e.getMessage() + holdAdvice, e);
+        }
     }
 
     /// Returns the snapshot's number, or 0 if the restore can do without it.
@@ -274,7 +391,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
                 progress().warn(advice().complete("the restore only adds files, and goes on without a snapshot (" + e.getMessage() + ")"));
                 return 0;
             }
-            throw UndoSnapshot.refusal(e);
+            throw new CommandFailure(UndoSnapshot.refusal(e).getMessage() + holdAdvice, e);
         }
         var undo = made.getName();
         result.setUndoSnapshot(undo);
@@ -310,7 +427,14 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
 
     @Override
     public void done(RestoreStep step) {
-        result.setCopiedBytes(result.getCopiedBytes() + step.getCopyBytes());
+        long takenBytes = step.getKeptBytes() + step.getSharedBytes();
+        result.setCopiedBytes(result.getCopiedBytes() + Math.max(0, step.getCopyBytes() - takenBytes))
+                .setTakenBackBytes(result.getTakenBackBytes() + takenBytes);
+        partlyOverwritten += step.getSharedBytes() > 0 ? 1 : 0;
+        if (step.getAction() == Action.CREATE || step.getAction() == Action.REPLACE) {
+            long metadataBytes = METADATA_BYTES_PER_FILE + step.getCopyBytes() / DATA_BYTES_PER_METADATA_BYTE;
+            result.setMetadataBytes(result.getMetadataBytes() + metadataBytes);
+        }
         conflicts += step.getAction() == Action.CONFLICT ? 1 : 0;
         switch (step.getAction()) {
             case CREATE -> result.setCreated(result.getCreated() + 1);

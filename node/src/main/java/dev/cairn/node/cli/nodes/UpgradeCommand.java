@@ -18,6 +18,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "upgrade",
@@ -32,10 +33,20 @@ final class UpgradeCommand extends StateCommand.Printing {
             description = "A mount point, or the two devices. Default: the volume of the state directory.")
     List<Path> where = List.of();
 
+    @Option(names = "--format", paramLabel = "N", description = "4, the default, or 6, with which root's restores from snapshots need no "
+            + "second copy. Format 6 needs a running volume, and Cairn 0.9 on every node and client.")
+    int wanted = Formats.DEFAULT;
+
     @Override
     public void run() throws Exception {
+        if (wanted != Formats.DEFAULT && wanted != Formats.V6) {
+            throw usage("--format: give %d or %d".formatted(Formats.DEFAULT, Formats.V6));
+        }
         var node = where.size() == 1 ? Optional.of(NodeClient.mountedAt(environment(), environment().absolute(where.getFirst())))
                 : state().running().filter(_ -> where.isEmpty()).map(NodeClient::new);
+        if (node.isEmpty() && wanted != Formats.DEFAULT) {
+            throw new CommandFailure("only a running volume gets format " + wanted + ": start it, and name its mount point");
+        }
         var raised = node.isPresent() ? running(node.get()) : stopped();
         if (json) {
             json(raised);
@@ -47,6 +58,8 @@ final class UpgradeCommand extends StateCommand.Printing {
         } else {
             print("the volume had format %d and has format %d now", raised.getFormatBefore(), raised.getFormat());
         }
+        // Only format 4 brings the second copy.
+        if (!same && raised.getFormatBefore() >= Formats.V4) return;
         if (raised.hasMetadataTwice() && !raised.getMetadataTwice()) {
             progress().warn(advice().complete("the metadata has only one copy" + (same ? ""
                     : ", because a second one takes half of the metadata device and would leave little room")
@@ -58,14 +71,18 @@ final class UpgradeCommand extends StateCommand.Printing {
     }
 
     private void announce(String fsid, int format) {
-        if (!json && format < Formats.DEFAULT) {
+        if (!json && format < wanted) {
             progress().now("");
-            progress().announce(plan(fsid, format));
+            progress().announce(plan(fsid, format, wanted));
         }
     }
 
     static String plan(String fsid, int format) {
-        return "about to raise volume %s from format %d to %d, which cannot be undone".formatted(fsid, format, Formats.DEFAULT);
+        return plan(fsid, format, Formats.DEFAULT);
+    }
+
+    private static String plan(String fsid, int format, int wanted) {
+        return "about to raise volume %s from format %d to %d, which cannot be undone".formatted(fsid, format, wanted);
     }
 
     private FormatRaised running(NodeClient node) throws IOException {
@@ -79,9 +96,14 @@ final class UpgradeCommand extends StateCommand.Printing {
         }
         FormatRaised raised;
         try {
-            raised = node.order("/upgrade", WITHIN, FormatRaised.newBuilder()).build();
+            raised = node.order(wanted == Formats.DEFAULT ? "/upgrade" : "/upgrade?format=" + wanted, WITHIN, FormatRaised.newBuilder())
+                    .build();
         } catch (SocketException | SocketTimeoutException e) {
             throw new CommandFailure("the node has not answered, so the format may have changed or not; repeat the command", e);
+        }
+        if (wanted != Formats.DEFAULT && raised.getFormat() < wanted) {
+            throw new CommandFailure("this node runs Cairn %s, which does not know format %d; restart every node with Cairn %s first"
+                    .formatted(status.getVersion(), wanted, Formats.programVersion()));
         }
         if (status.getSlotsCount() > 1 && raised.getFormatBefore() < Formats.V3) {
             progress().warn("the slots switch to TLS by themselves; the volume pauses for some seconds");

@@ -1,0 +1,156 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.util.JsonFormat;
+import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.MapExtents;
+import dev.cairn.proto.MapExtentsReply;
+import dev.cairn.proto.SnapshotRestored;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+
+/// Root's restores through the kernel, on a volume of 256 MiB that has no room for a second copy.
+class TakeBackTest extends OnTwoMounts {
+    private static final int BLOCK = 4096;
+
+    private String shell(String script) {
+        return TestVolume.run(Duration.ofMinutes(3), Map.of(), "env", "-C", a.toString(), "bash", "-euc", script).orFail().out();
+    }
+
+    private SnapshotRestored restore(String words) throws IOException {
+        var result = SnapshotRestored.newBuilder();
+        JsonFormat.parser().merge(cairn(a, ("snapshot restore --json " + words).split(" ")).orFail().out(), result);
+        return result.build();
+    }
+
+    private void leaveFree(int mebibytes) {
+        shell("sync .; fallocate -l %d filler".formatted(a.toFile().getUsableSpace() - ((long) mebibytes << 20)));
+    }
+
+    private void assertAsIn(String snapshot) {
+        shell("diff -r ../b/t ../b/.snapshots/%s/t".formatted(snapshot));
+    }
+
+    /// A mount frees deleted files in the background.
+    private void awaitForecast(String words, long copiedBytes) {
+        Scratch.eventually(() -> assertThat(restore("--dry-run " + words).getCopiedBytes()).isEqualTo(copiedBytes));
+    }
+
+    @Test
+    void deleted_replaced_and_overwritten_files_need_fresh_blocks_only_for_their_tails_and_the_restore_can_be_undone() throws IOException {
+        shell("""
+                mkdir t; cd t
+                for name in replaced overwritten part{1..3} cut; do head -c 4000000 /dev/urandom >$name; done
+                touch deleted; fallocate -n -l 1M deleted
+                dd if=/dev/urandom of=deleted bs=1M seek=2 count=66 conv=notrunc status=none; echo tail >>deleted
+                """);
+        cairn(a, "snapshot", "create", "good").orFail();
+        var sums = shell("md5sum t/*");
+        shell("""
+                cd t; rm deleted; echo junk >new; mv new replaced; truncate -s 1M cut
+                dd if=/dev/zero of=overwritten bs=1M count=4 conv=notrunc status=none
+                for name in part?; do echo junk | dd of=$name bs=1 seek=100000 conv=notrunc status=none; done
+                """);
+        var junkSums = shell("md5sum t/*");
+        leaveFree(8);
+        awaitForecast("good t", 7 * BLOCK);
+        assertThat(cairn(a, "snapshot", "restore", "--dry-run", "good", "t").orFail().out()).contains("take back", "of metadata");
+
+        var restored = restore("good t");
+        assertThat(restored.getCopiedBytes()).isEqualTo(7 * BLOCK);
+        assertThat(restored.getTakenBackBytes()).isEqualTo((66 << 20) + 6 * (4_000_000 / BLOCK * BLOCK));
+        assertThat(shell("md5sum t/*")).isEqualTo(sums);
+        assertThat(cairn(a, "snapshot", "restore", "good", "t").orFail().out()).contains("nothing to restore");
+        var map = AdminRequest.newBuilder().setMapExtents(MapExtents.newBuilder().setSnapshots(true)).build();
+        assertThat(AdminIoctl.call(a.resolve("t/deleted"), map).getMapExtents().getRowsList().stream()
+                .filter(row -> !row.getInSnapshot()).map(MapExtentsReply.Row::getCount)).containsExactly(1L);
+
+        cairn(a, restored.getUndoArgumentsList().toArray(String[]::new)).orFail();
+        assertThat(shell("md5sum t/*")).isEqualTo(junkSums);
+        assertThat(shell("cd ../b/.snapshots/good; md5sum t/*")).isEqualTo(sums);
+    }
+
+    @Test
+    void hard_links_of_a_partly_overwritten_file_are_removed_first() throws IOException {
+        shell("mkdir t; head -c 16M /dev/urandom >t/one; ln t/one t/two");
+        cairn(a, "snapshot", "create", "good").orFail();
+        shell("echo junk | dd of=t/one conv=notrunc status=none");
+        leaveFree(8);
+        assertThat(restore("good t").getCopiedBytes()).isZero();
+        assertAsIn("good");
+        assertThat(Files.isSameFile(b.resolve("t/one"), b.resolve("t/two"))).isTrue();
+    }
+
+    /// The reader keeps the restore waiting where the name is missing, and the temporary file has half of the blocks.
+    private void killAfterTheRemoval() throws IOException {
+        shell("mkdir t; head -c 24M /dev/urandom >t/file");
+        cairn(a, "snapshot", "create", "good").orFail();
+        shell("dd if=/dev/zero of=t/file bs=1M count=12 conv=notrunc status=none");
+        leaveFree(8);
+        try (var _ = Files.newInputStream(a.resolve("t/file"))) {
+            shell("'%s' snapshot restore good t & while [ -e t/file ]; do kill -0 $!; sleep .05; done; kill -9 $!; wait; ls t/.cairn-*"
+                    .formatted(TestVolume.launcher()));
+        }
+    }
+
+    @Test
+    void the_same_command_finishes_a_killed_restore() throws IOException {
+        killAfterTheRemoval();
+        awaitForecast("good t", 0);
+        assertThat(restore("good t").getCopiedBytes()).isZero();
+        assertAsIn("good");
+    }
+
+    @Test
+    void a_killed_restore_can_be_undone() throws IOException {
+        killAfterTheRemoval();
+        var before = shell("cd .snapshots; ls -d before-restore-*").strip();
+        awaitForecast("--undo good " + before + " t", 0);
+        restore("--undo good " + before + " t");
+        assertAsIn(before);
+    }
+
+    @Test
+    void an_open_reader_keeps_its_bytes_and_the_volume_does_not_fill() throws IOException {
+        shell("mkdir t; head -c 16M /dev/urandom >t/file");
+        cairn(a, "snapshot", "create", "good").orFail();
+        shell("echo junk | dd of=t/file conv=notrunc status=none");
+        byte[] junk = Files.readAllBytes(a.resolve("t/file"));
+        leaveFree(8);
+        try (var reader = Files.newInputStream(b.resolve("t/file"))) {
+            assertThat(cairn(a, "snapshot", "restore", "good", "t").err()).contains("newer version open", "'cairn snapshot hold good ");
+            assertThat(reader.readAllBytes()).isEqualTo(junk);
+        }
+        awaitForecast("good t", 0);
+        restore("good t");
+        assertAsIn("good");
+    }
+
+    @Test
+    void a_user_can_neither_hold_a_snapshot_nor_take_its_blocks() {
+        shell("chmod 755 ..; mkdir t; head -c 1M /dev/urandom >t/file; chown -R 1234:1234 t");
+        cairn(a, "snapshot", "create", "good").orFail();
+        var asUser = "setpriv --reuid=1234 --regid=1234 --clear-groups '" + TestVolume.launcher() + "' snapshot ";
+        assertThat(shell("rm t/file; " + asUser + "hold good . 2>&1 || echo refused")).contains("not permitted", "refused");
+        assertThat(shell(asUser + "restore good t")).contains("copied 1M").doesNotContain("took back");
+    }
+
+    @Test
+    void snapshots_free_together_what_none_has_alone_and_a_held_one_stops_their_deletion() {
+        shell("head -c 3M /dev/urandom >file");
+        List.of("one", "two", "three").forEach(name -> cairn(a, "snapshot", "create", name).orFail());
+        shell(": >file");
+        assertThat(cairn(a, "snapshot", "delete", "--dry-run", "one", "three", b.toString()).orFail().out()).contains("they free 0");
+        assertThat(cairn(a, "snapshot", "delete", "--dry-run", "%two", "three").orFail().out()).contains("they free 3M of data");
+        cairn(b, "snapshot", "hold", "two").orFail();
+        assertThat(cairn(a, "snapshot", "delete", "one%three").err()).contains("nothing has been deleted", "cairn snapshot release two");
+        cairn(b, "snapshot", "release", "two").orFail();
+        assertThat(cairn(a, "snapshot", "delete", "one%three").orFail().out()).contains("deleted snapshot one", "deleted snapshot three");
+    }
+}
