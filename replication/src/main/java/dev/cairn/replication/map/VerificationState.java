@@ -34,6 +34,11 @@ public enum VerificationState {
         return device.getUnscrubbed() && !of(device).isRunning();
     }
 
+    /// Whether the device has got copies of a rebuild, and the pass over all its copies has yet to end.
+    public static boolean isRebuildTarget(VolumeDevice device) {
+        return device.getUnscrubbed() && of(device).suspectsAll();
+    }
+
     public boolean isRunning() {
         return this == VERIFYING_SUCCESSORS || this == VERIFYING_ALL;
     }

@@ -11,6 +11,7 @@ import java.util.Comparator;
 import java.util.Deque;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -34,6 +35,7 @@ final class Reconciliation {
     private final Spares spares;
     private final boolean defersRebuild;
     private final Deque<Piece> queue = new ArrayDeque<>();
+    private RebuildTargets targets;
 
     Reconciliation(StepDraft draft, ChunkHealth health, Spares spares, boolean defersRebuild) {
         this.draft = draft;
@@ -43,9 +45,12 @@ final class Reconciliation {
         map = draft.map;
         spread = draft.spread;
         room = draft.room;
+        targets = new RebuildTargets(draft, spares, 0);
     }
 
     void reconcile(List<Piece> pieces) {
+        targets = new RebuildTargets(draft, spares, pieces.stream().flatMap(piece -> piece.chunk.copies().stream()).filter(health::isLost)
+                .map(Copy::device).distinct().count());
         pieces.stream().collect(Collectors.groupingBy(this::rank, TreeMap::new, Collectors.toList())).values().forEach(queue::addAll);
         while (!queue.isEmpty() && !draft.isFull()) {
             var piece = queue.removeFirst();
@@ -134,6 +139,14 @@ final class Reconciliation {
         while (kept.size() < layout.copies() - deferredCopies) {
             var taken = kept.stream().map(Copy::device).toList();
             long units = Room.units(piece.chunk, layout.k());
+            var target = piece.rebuilt ? targets.choose(layout, taken, units) : Optional.<RebuildTargets.Choice>empty();
+            if (target.isPresent()) {
+                if (target.get().waits()) {
+                    return Search.WAITS;
+                }
+                addCopy(piece, kept, layout, target.get().device());
+                continue;
+            }
             Predicate<Domain> admitted = one -> layout.admits(one.nr(), taken);
             var domain = room.domains().stream().filter(one -> one.freeUnits > 0 && admitted.test(one)).max(
                     Comparator.<Domain>comparingInt(one -> -layout.neighbours(one.nr(), taken)).thenComparingLong(Domain::projectedUnits));
@@ -149,9 +162,7 @@ final class Reconciliation {
                 }
                 break;
             }
-            var device = room.deviceIn(domain.get(), units, taken);
-            draft.shorten(piece, layout.k(), device.free().longestRun()).ifPresent(queue::addFirst);
-            kept.add(draft.addCopy(piece, device, layout.k(), layout.freeIndex(kept, health.present(piece.chunk), draft.random)));
+            addCopy(piece, kept, layout, room.deviceIn(domain.get(), units, taken));
         }
         if (kept.size() >= layout.required()) {
             return Search.ENOUGH;
@@ -161,6 +172,11 @@ final class Reconciliation {
             draft.unplace(piece);
         }
         return Search.NO_ROOM;
+    }
+
+    private void addCopy(Piece piece, List<Copy> kept, Layout layout, Room.Device device) {
+        draft.shorten(piece, layout.k(), device.free().longestRun()).ifPresent(queue::addFirst);
+        kept.add(draft.addCopy(piece, device, layout.k(), layout.freeIndex(kept, health.present(piece.chunk), draft.random)));
     }
 
     private boolean mayDisplace(Piece piece, Piece spare) {
