@@ -74,7 +74,7 @@ public record ReservePolicy(long metadataBlocks, long dataBlocks) {
         return Math.clamp(metadataBlocks / 64, 16, 1024);
     }
 
-    /// Commit logs that are merged together at most; fewer when what they keep while half merged would exceed a job's blocks.
+    /// Large commit logs that are merged together at most; fewer when what they keep while half merged would exceed a job's blocks.
     public int roundLogs() {
         return (int) Math.clamp(mergeJobBlocks() / 16, 4, 32);
     }

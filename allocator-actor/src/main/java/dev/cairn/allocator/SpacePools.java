@@ -44,7 +44,8 @@ public final class SpacePools {
     private ExtentSet metadataFreed = new ExtentSet();
     private final ExtentSet dataFree;
     private final TreeMap<HolderId, Share> shares = new TreeMap<>();
-    private final Set<HolderId> readers = new HashSet<>();
+    private final Set<HolderId> withoutShare = new HashSet<>();
+    private long metadataBlocksAwaited;
     private long metadataUsed;
     private long dataUsed;
     private long deletionExtentsMax = Long.MAX_VALUE;
@@ -77,9 +78,31 @@ public final class SpacePools {
         dataUsed = dataBlocks - dataFirst - dataFree.blocks();
     }
 
-    /// The holder never asks for a refill, so the refills of others leave nothing for it.
-    public void keepNothingFor(HolderId reader) {
-        readers.add(reader);
+    /// The holder does not write. So it is never short, gets no refill, and the refills of others leave nothing for it.
+    public void keepNothingFor(HolderId holder) {
+        withoutShare.add(holder);
+    }
+
+    /// Ends [#keepNothingFor].
+    public void beginShare(HolderId holder) {
+        withoutShare.remove(holder);
+    }
+
+    public boolean hasShare(HolderId holder) {
+        return !withoutShare.contains(holder);
+    }
+
+    public int countWithoutShare() {
+        return withoutShare.size();
+    }
+
+    /// The size of the metadata space that new mounts wait for, or 0. The journal does not have it.
+    public long metadataBlocksAwaited() {
+        return metadataBlocksAwaited;
+    }
+
+    public void awaitMetadata(long blocks) {
+        metadataBlocksAwaited = blocks;
     }
 
     /// The sets become the share.
@@ -248,7 +271,7 @@ public final class SpacePools {
     private long shortOf(HolderId holder, Function<Share, ExtentSet> kind, long lowMark) {
         long lacking = 0;
         for (var entry : shares.entrySet())
-            if (entry.getKey().kind() == HolderId.Kind.MOUNT && !entry.getKey().equals(holder) && !readers.contains(entry.getKey()))
+            if (entry.getKey().kind() == HolderId.Kind.MOUNT && !entry.getKey().equals(holder) && !withoutShare.contains(entry.getKey()))
                 lacking += Math.max(0, lowMark - kind.apply(entry.getValue()).blocks());
         return lacking;
     }
@@ -275,12 +298,12 @@ public final class SpacePools {
     /// Whether the mount's share could not be filled to its low mark. No operation fails for that, but other mounts are
     /// asked to give back what they have above theirs.
     public boolean metadataShort(HolderId holder) {
-        return share(holder).metadata.blocks() < policy.metadataLowMark();
+        return share(holder).metadata.blocks() < policy.metadataLowMark() && hasShare(holder);
     }
 
     /// Whether the mount's share could not be filled to its low mark.
     public boolean dataLow(HolderId holder) {
-        return share(holder).data.blocks() < policy.dataLowMark();
+        return share(holder).data.blocks() < policy.dataLowMark() && hasShare(holder);
     }
 
     /// Whether the mount would be low after a refill, too. An idle one is also low when the volume has grown, and the low mark with it.
@@ -393,7 +416,7 @@ public final class SpacePools {
         share.metadata.forEach(metadataAvail::add);
         share.data.forEach(dataFree::add);
         shares.remove(holder);
-        readers.remove(holder);
+        withoutShare.remove(holder);
     }
 
     // ---- questions

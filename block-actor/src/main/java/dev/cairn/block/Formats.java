@@ -1,5 +1,7 @@
 package dev.cairn.block;
 
+import java.util.regex.Pattern;
+
 /// The numbers of the volume formats, and what this program says about itself when it meets another node.
 /// docs/architecture.md lists what differs between the formats.
 public final class Formats {
@@ -19,6 +21,7 @@ public final class Formats {
     public static final int DEFAULT = V4;
     /// The highest format that this program opens.
     public static final int NEWEST = V6;
+    private static final Pattern BEFORE_GATHERED_NEWS = Pattern.compile("0\\.[0-8]\\b");
 
     private Formats() {}
 
@@ -36,6 +39,12 @@ public final class Formats {
     /// The meaning of a version field in a message. Cairn 0.1 did not send its version.
     public static String versionOfField(String field) {
         return field.isEmpty() ? "0.1" : field;
+    }
+
+    /// Whether a node of this version knows the messages that keep an idle client's traffic small, which came with Cairn 0.9. A field
+    /// could not say so, because an older slot refuses a read-only client's unknown fields.
+    public static boolean knowsGatheredNews(String version) {
+        return !BEFORE_GATHERED_NEWS.matcher(versionOfField(version)).lookingAt();
     }
 
     /// Why this program refuses a volume of a higher format.

@@ -16,6 +16,7 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.security.SecureRandom;
 import java.util.Map;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
@@ -88,6 +89,11 @@ public final class Link {
     /// Of the other side.
     public InetAddress address() {
         return address;
+    }
+
+    /// How many questions this side has asked; empty while one has no reply.
+    OptionalLong answeredCount() {
+        return asked.isEmpty() ? OptionalLong.of(requests.get()) : OptionalLong.empty();
     }
 
     public boolean hasEnded() {

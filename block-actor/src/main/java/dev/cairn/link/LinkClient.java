@@ -17,10 +17,12 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import javax.net.ssl.SSLException;
@@ -40,7 +42,11 @@ public final class LinkClient implements AutoCloseable {
     private volatile CompletableFuture<Link> current = new CompletableFuture<>();
     private volatile String trouble = "it is being connected to";
     private volatile boolean closed, wasRefused;
+    /// There is no link, and none is made until somebody wants one.
+    private final AtomicBoolean dormant = new AtomicBoolean();
     // On the one thread only.
+    private OptionalLong answeredCount = OptionalLong.empty();
+    private Link unused;
     private final List<Consumer<Link>> wanting = new ArrayList<>();
     private final Map<InetSocketAddress, String> logged = new HashMap<>();
     private int next;
@@ -70,7 +76,25 @@ public final class LinkClient implements AutoCloseable {
     /// The link that there is, or the next one. Fails with a [LinkRefusedException] when no address lets this node in; it goes on
     /// trying all the same, for whoever asks again. One that cannot be reached is waited for without end: [#trouble] says why.
     public CompletionStage<Link> link() {
-        return current;
+        var link = current;
+        if (dormant.get() && !closed && dormant.compareAndSet(true, false)) threads.execute(this::connect);
+        return link;
+    }
+
+    /// Closes a link that has carried no question since the last call, and so ends its heartbeats. [#link] makes the next one.
+    /// Not for a link on which this node has introduced itself, because its close says that the process has ended.
+    public void closeIfUnused() {
+        threads.execute(() -> linkNow().ifPresent(link -> {
+            var before = answeredCount;
+            answeredCount = link.answeredCount();
+            if (before.isEmpty() || !before.equals(answeredCount)) return;
+            answeredCount = OptionalLong.empty();
+            unused = link;
+            // In this order, whoever gets the next link's future also has that link made.
+            dormant.set(true);
+            current = new CompletableFuture<>();
+            link.close();
+        }));
     }
 
     public Optional<Link> linkNow() {
@@ -145,7 +169,9 @@ public final class LinkClient implements AutoCloseable {
         wasRefused = false;
         waitMillis = WAIT_MIN.toMillis();
         var made = current;
-        link.ended().thenAccept(why -> ended(address, why));
+        link.ended().thenAccept(why -> {
+            if (link != unused) ended(address, why);
+        });
         made.complete(link);
         wanting.forEach(then -> then.accept(link));
     }

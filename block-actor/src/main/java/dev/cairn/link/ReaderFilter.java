@@ -11,6 +11,7 @@ import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.CallCounts;
 import dev.cairn.proto.Caller;
 import dev.cairn.proto.ContentsWait;
+import dev.cairn.proto.CopiesPoll;
 import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.ExchangeSummaries;
 import dev.cairn.proto.Farewell;
@@ -73,7 +74,7 @@ public final class ReaderFilter {
     /// The same for the fields of the permitted kinds. An honest reader leaves these out, and has to work without them.
     static final Set<FieldDescriptor> REFUSED_FIELDS = union(
             fields(ServerRequest.getDescriptor(), "writes of_reader"),
-            fields(RegisterMount.getDescriptor(), "fresh seqs takes_part_in_cuts"),
+            fields(RegisterMount.getDescriptor(), "fresh seqs takes_part_in_cuts read_only"),
             fields(HeldLock.getDescriptor(), "released_by"),
             fields(ReleaseLock.getDescriptor(), "changed"),
             fields(FindUsers.getDescriptor(), "grew write_back_inos written_ino"),
@@ -120,7 +121,8 @@ public final class ReaderFilter {
             fields(GetTotals.getDescriptor(), "first last most limited"),
             fields(TotalCounts.getDescriptor(), "kind id second third"),
             fields(GetSnapshots.getDescriptor(), "name nr after_nr sizes manifest lease"),
-            fields(ManageCopies.getDescriptor(), "wants_usage wants_epochs"),
+            fields(ManageCopies.getDescriptor(), "wants_usage wants_epochs poll"),
+            fields(CopiesPoll.getDescriptor(), "known_revision wants_journal"),
             fields(MountActivity.getDescriptor(), "survey window_millis total programs locks omitted_locks held_inos deleted"),
             fields(CallCounts.getDescriptor(), "calls read_bytes written_bytes"),
             fields(ProgramCalls.getDescriptor(), "caller counts"),
@@ -128,7 +130,7 @@ public final class ReaderFilter {
             fields(LockUse.getDescriptor(), "ino caller flock write first last waited_millis"),
             fields(FileUse.getDescriptor(), "ino caller path"),
             fields(NodeRequest.getDescriptor(), "describe_volume exchange_summaries"),
-            fields(ExchangeSummaries.getDescriptor(), "wants_all"),
+            fields(ExchangeSummaries.getDescriptor(), "wants_all known_digests"),
             fields(DeviceRequest.getDescriptor(), "opener map_version priority open read"),
             fields(OpenDevice.getDescriptor(), "device rid epoch uuid"),
             fields(ReadBytes.getDescriptor(), "byte_offset bytes uncached"));

@@ -84,6 +84,24 @@ class LinkTest {
     }
 
     @Test
+    void an_unused_link_closes_without_trouble_and_returns_when_it_is_wanted() throws Exception {
+        listen(0);
+        var link = connect(1, 1, SILENCE);
+        var slow = link.ask(SILENT, StringValue.of("slow"), StringValue.parser()).toCompletableFuture();
+        client.closeIfUnused();
+        client.closeIfUnused();
+        assertThat(ask(link, "still there")).isEqualTo("you said still there");
+        unanswered.take().reply(StringValue.of("at last"));
+        slow.get(10, TimeUnit.SECONDS);
+
+        client.closeIfUnused();
+        client.closeIfUnused();
+        link.ended().toCompletableFuture().get(10, TimeUnit.SECONDS);
+        assertThat(client.trouble()).isEmpty();
+        assertThat(ask(client.link().toCompletableFuture().get(20, TimeUnit.SECONDS), "again")).isEqualTo("you said again");
+    }
+
+    @Test
     void who_asks_for_what_is_not_there_is_told_so() throws Exception {
         listen(0);
         var link = connect(1, 1, SILENCE);

@@ -34,6 +34,11 @@ public final class Namespace {
     /// The directory in the volume's root with the policies and the state of tiers.
     public static final String TIERS_HOME = ".cairn";
 
+    public static boolean hasRoot(Tx tx) {
+        tx.lockInode(Inode.ROOT_INO, LockMode.READ);
+        return Inodes.loadOrNull(tx, Inode.ROOT_INO) != null;
+    }
+
     /// Makes the root directory unless there is one. It belongs to the user who makes the volume.
     public static void makeRoot(Tx tx, Time now, int uid, int gid) {
         tx.lockInode(Inode.ROOT_INO, LockMode.WRITE);

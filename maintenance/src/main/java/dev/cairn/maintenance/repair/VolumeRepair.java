@@ -181,7 +181,7 @@ public final class VolumeRepair implements AutoCloseable {
         if (gone > 0 && plan.hasLosses()) {
             notes.add("the number of files falls by %d".formatted(gone));
         }
-        recorded.mounts().values().stream().filter(mount -> mount.served || recorded.mountCount() > 1).forEach(mount ->
+        recorded.mounts().values().stream().filter(mount -> mount.served || recorded.writers().size() > 1).forEach(mount ->
                 notes.add("the mount of node %s was not unmounted; its node must have ended before the volume starts again"
                         .formatted(mount.nodeId)));
         return notes;

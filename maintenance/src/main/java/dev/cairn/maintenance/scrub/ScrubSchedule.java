@@ -1,5 +1,6 @@
 package dev.cairn.maintenance.scrub;
 
+import dev.cairn.block.Formats;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.NodeSummary;
@@ -38,15 +39,18 @@ public record ScrubSchedule(int everyDays, long finishedSeconds, ScrubReport own
         return finishedSeconds > 0 ? finishedSeconds : own.getScheduledSinceSec();
     }
 
-    /// Whether this node begins a scrub now. Of the nodes that could, the first by name does, and a writable mount comes first. One
-    /// that an operator has stopped, or that has skipped a device, is not begun again before its next turn.
+    /// Whether this node begins a scrub now. Of the nodes that could, the first by name does. A writable mount comes first, and then a
+    /// machine with disks. A scrub that an operator has stopped, or that has skipped a device, is not begun again before its next turn.
     ///
     /// @param nodes the current summaries
     public boolean isDue(String self, List<NodeSummary> nodes) {
         long begunSeconds = nodes.stream().mapToLong(node -> node.getScrub().getStartedSec()).reduce(own.getStartedSec(), Math::max);
+        // A machine of Cairn 0.8 would wait for a client that is first by name.
+        boolean sparesClients = nodes.stream().allMatch(node -> isClient(node) || Formats.knowsGatheredNews(node.getVersion()));
         return hasPassed(Duration.ofDays(everyDays), Math.max(lastSeconds(), begunSeconds)) && nobodyScrubs(nodes)
                 && nodes.stream().filter(NodeSummary::hasIdle)
-                        .min(Comparator.comparing(NodeSummary::getReadOnly).thenComparing(NodeSummary::getNode))
+                        .min(Comparator.comparing(NodeSummary::getReadOnly).thenComparing(node -> sparesClients && isClient(node))
+                                .thenComparing(NodeSummary::getNode))
                         .filter(first -> first.getNode().equals(self)).isPresent();
     }
 
@@ -61,6 +65,10 @@ public record ScrubSchedule(int everyDays, long finishedSeconds, ScrubReport own
         return nodes.stream().filter(node -> node.hasIdle() && !node.getReadOnly())
                 .min(Comparator.comparing((NodeSummary node) -> !node.hasSlot()).thenComparing(NodeSummary::getNode))
                 .filter(first -> first.getNode().equals(self)).map(_ -> node -> !present.contains(node));
+    }
+
+    private static boolean isClient(NodeSummary node) {
+        return !node.hasSlot() && node.getDisksCount() == 0;
     }
 
     /// Whether this node resumes its failed scrub now, because nobody may be there to do it.

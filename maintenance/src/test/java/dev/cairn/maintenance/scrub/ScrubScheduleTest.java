@@ -39,6 +39,14 @@ class ScrubScheduleTest {
     }
 
     @Test
+    void aClientLeavesTheScrubToAMachineThatKnowsOfThat() {
+        other.setSlot(0).setVersion("0.9.0");
+        assertThat(Stream.of("b", "c").filter(node -> on(130, 0).isDue(node, nodes()))).containsExactly("c");
+        other.setVersion("0.8.0");
+        assertThat(on(130, 0).isDue("b", nodes())).isTrue();
+    }
+
+    @Test
     void aNewMachineDoesNotPutTheScrubOff() {
         assertThat(on(101, 70).isDue("b", nodes())).isTrue();
     }

@@ -15,14 +15,17 @@ import dev.cairn.node.status.NodeStatus;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterReport;
+import dev.cairn.proto.CopiesPoll;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.DevicesHeard;
+import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.MountWait;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.SpaceReport;
+import dev.cairn.quorum.access.CopiesPoller;
 import dev.cairn.quorum.access.NodeService;
 import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.text.Ages;
@@ -39,6 +42,7 @@ import java.util.Locale;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -83,21 +87,19 @@ public final class ClusterWatch implements AutoCloseable {
     private final NodeSummaries summaries;
     private final DiskReports disks;
     private final DiskUsage usage;
+    private final CopiesPoller poller = new CopiesPoller(false);
     private final AutomaticScrubs scrubs;
     private final TierWatch tiers;
     private final Worker scheduler = new Worker("scrub-schedule", INTERVAL, this::tendScrubs);
     private final LastScrub lastScrub;
     private final Worker heartbeat = new Worker("heartbeat", INTERVAL, this::beatUnlessResting);
-    private final Worker refresher = new Worker("status", REFRESH_INTERVAL, () -> {
-        forgetGoneDisks();
-        noteLockWaits();
-        var _ = refresh();
-    });
+    private final Worker refresher = new Worker("status", REFRESH_INTERVAL, this::refreshUnasked);
     /// A disk that hangs must not stop the summaries that say so.
     private final ExecutorService disk = Threads.pool("cairn-summary-io", 1);
     private volatile Optional<Heard> server = Optional.empty();
     private volatile Optional<Space> space = Optional.empty();
     private volatile Optional<Copies> copies = Optional.empty();
+    private volatile long refreshedNanos = startedNanos;
     /// Only the heartbeat's thread uses it.
     private boolean skippedBeat;
     // Guarded by this.
@@ -117,7 +119,8 @@ public final class ClusterWatch implements AutoCloseable {
         summaries = volume.summaries;
         lastScrub = new LastScrub(volume.config.state().resolve("last-scrub-" + volume.devices().label().fsidText() + ".json"), disk);
         scrubs = new AutomaticScrubs(volume, summaries, lastScrub);
-        usage = new DiskUsage(() -> volume.question().copies(true, SLOW_ANSWER_WITHIN));
+        usage = new DiskUsage(() ->
+                poll(ManageCopies.newBuilder().setWantsUsage(true).setPoll(CopiesPoll.getDefaultInstance()).build(), SLOW_ANSWER_WITHIN));
         tiers = new TierWatch(volume);
         trends = new TrendWatch(health, () -> copies.map(Copies::report).orElse(CopiesReport.getDefaultInstance()));
         disks = new DiskReports(volume.devices());
@@ -203,6 +206,7 @@ public final class ClusterWatch implements AutoCloseable {
 
     /// Asks the server, the volume and, from a node without a slot, a slot. A slot has heard from the others within two seconds.
     public CompletableFuture<Void> refresh() {
+        refreshedNanos = System.nanoTime();
         var asked = CompletableFuture.allOf(askCopies(), askMounts());
         return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, tiers.refresh())
                 : CompletableFuture.allOf(asked, tiers.refresh(), send(true));
@@ -211,6 +215,25 @@ public final class ClusterWatch implements AutoCloseable {
     /// A wait for a lock that the kernel keeps has no age unless somebody has seen it before.
     private void noteLockWaits() {
         volume.mounted().ifPresent(mount -> mount.session.kernelLocks().read(System.nanoTime()));
+    }
+
+    private void refreshUnasked() {
+        forgetGoneDisks();
+        noteLockWaits();
+        if (volume.devices().isClient()) {
+            volume.devices().remoteDisks().ifPresent(RemoteDisks::closeUnusedLinks);
+        }
+        var _ = leavesWatchToSlots() && server.isPresent() ? askCopies() : refresh();
+    }
+
+    /// A client reads the tiers, and fetches all mounts and summaries, only when somebody looks at it.
+    private boolean leavesWatchToSlots() {
+        return volume.devices().isClient() && summaries.all().stream()
+                .anyMatch(node -> node.hasSlot() && node.getMountsCount() > 0 && NodeSummaries.isCurrent(node));
+    }
+
+    private boolean knowsTiers() {
+        return !volume.devices().isClient() || System.nanoTime() - refreshedNanos < 2 * REFRESH_INTERVAL.toNanos();
     }
 
     private void forgetGoneDisks() {
@@ -260,7 +283,7 @@ public final class ClusterWatch implements AutoCloseable {
     }
 
     public List<Condition> tierConditions() {
-        return volume.mounted().isEmpty() ? List.of() : tiers.conditions(server.map(Heard::seen));
+        return volume.mounted().isEmpty() || !knowsTiers() ? List.of() : tiers.conditions(server.map(Heard::seen));
     }
 
     private boolean mayBeCluster() {
@@ -269,8 +292,14 @@ public final class ClusterWatch implements AutoCloseable {
 
     /// A server of Cairn 0.2 refuses the question.
     private CompletableFuture<Void> askCopies() {
-        return volume.question().copies(ANSWER_WITHIN.plus(slack())).toCompletableFuture()
+        return poller.poll(question -> poll(question, ANSWER_WITHIN.plus(slack()))).toCompletableFuture()
                 .thenAccept(report -> copies = Optional.of(new Copies(report, System.nanoTime())));
+    }
+
+    /// A slot of Cairn 0.8 would refuse the poll of a read-only client.
+    private CompletionStage<CopiesReport> poll(ManageCopies question, Duration within) {
+        boolean passes = !volume.devices().isReader() || summaries.allSlotsKnowGatheredNews();
+        return volume.question().copies(passes ? question : question.toBuilder().clearPoll().build(), within);
     }
 
     /// Empty when the server has not answered lately.
@@ -363,7 +392,7 @@ public final class ClusterWatch implements AutoCloseable {
             if (scrub.getState() != ScrubReport.State.NEVER_RUN && !Scrubber.isComplete(scrub)) {
                 summary.setScrub(LastScrub.summary(summaries.nodeId(), scrub));
             }
-            tiers.tiers().ifPresent(summary::setTiers);
+            tiers.tiers().filter(_ -> knowsTiers()).ifPresent(summary::setTiers);
         });
         summaries.all().forEach(other -> lastScrub.consider(other.getLastScrub(), nowSeconds));
         lastScrub.get().ifPresent(summary::setLastScrub);

@@ -107,6 +107,11 @@ public abstract class NodeDevices implements AutoCloseable {
         return false;
     }
 
+    /// Whether this node reaches all devices through other nodes.
+    public final boolean isClient() {
+        return usesNetwork() && !servesDisks();
+    }
+
     /// Whether other nodes reach disks only through this node.
     public boolean servesDisks() {
         return false;

@@ -464,6 +464,7 @@ final class DiskKeeper {
                         .setMedium(open.medium).setDrive(open.drive))
                 .addAllPoints(open.gateVersion == 0 ? open.points : List.of())
                 .setBusy(gate.health().isBusy(System.nanoTime()))
+                .setPrompt(gate.health().oldest().stream().allMatch(call -> call.lasts().toSeconds() == 0))
                 .setStalled(open.failure == null && Stream.concat(Stream.ofNullable(probing), gate.health().oldest().stream())
                         .allMatch(call -> call.lasts().compareTo(DEAD_AFTER) < 0))
                 .setGateVersion(open.gateVersion).setFailure(trouble().or(() -> stalled(gate.health().oldest())).orElse("")).build());

@@ -13,10 +13,10 @@ import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.HistoryClaim;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.KnownHistory;
-import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.PortsProbed.Port;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.access.CopiesPoller;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.history.HistoryRule;
 import dev.cairn.quorum.history.HistoryText;
@@ -62,6 +62,7 @@ public final class HistoryWatch implements AutoCloseable {
     private final HistoryLink link;
     private final OwnDisks disks;
     private final ServerQuestion server;
+    private final CopiesPoller poller = new CopiesPoller(true);
     private final Port self;
     private final List<String> givenUp;
     private final Worker worker = new Worker("histories", LOOK_AGAIN, this::look);
@@ -171,7 +172,8 @@ public final class HistoryWatch implements AutoCloseable {
 
     private Optional<CopiesReport> askServer() {
         try {
-            return Optional.of(server.manage(ManageCopies.getDefaultInstance(), LOOK_AGAIN));
+            return Optional.of(poller.poll(question -> CompletableFuture.completedFuture(server.manage(question, LOOK_AGAIN)))
+                    .toCompletableFuture().join());
         } catch (QuorumException e) {
             LOG.debug("no server tells the volume's history: {}", e.getMessage());
             return Optional.empty();

@@ -87,6 +87,11 @@ public final class RemoteDisks implements DeviceDirectory, AutoCloseable {
         return peers.entrySet().stream().filter(peer -> peer.getValue().client.trouble().isPresent()).map(Map.Entry::getKey).toList();
     }
 
+    /// A client that has once read from every machine would otherwise exchange heartbeats with all of them for ever.
+    public void closeUnusedLinks() {
+        peers.values().forEach(peer -> peer.client.closeIfUnused());
+    }
+
     /// Ends the actors and links of disks that two sweeps in a row have not found in the map. One report may be older than a new disk.
     public void sweep(CopiesReport report) {
         peers.forEach((incarnation, peer) -> {

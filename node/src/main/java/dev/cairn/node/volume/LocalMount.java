@@ -84,7 +84,7 @@ public final class LocalMount {
     static LocalMount start(NodeConfig.Mount mount, String source, LocalVolume volume, MeterRegistry meters, Consumer<LocalMount> onEnd,
             Optional<SavedMount> saved, Consumer<MountTable.Entry> beforeServing) throws IOException {
         var before = new HashSet<>(meters.getMeters());
-        var registered = volume.register(mount.dir().toString());
+        var registered = volume.register(mount.dir().toString(), mount.readOnly());
         try {
             var made = new CompletableFuture<LocalMount>();
             var settings = new FuseSession.Settings(mount.dir(), mountOptions(mount, source), mount.transport(), mount.cpuLatency(),

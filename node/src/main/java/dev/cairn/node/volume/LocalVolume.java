@@ -186,8 +186,12 @@ public final class LocalVolume {
 
     /// @param who for the log and for errors
     public RegisteredMount register(String who) throws IOException {
+        return register(who, false);
+    }
+
+    RegisteredMount register(String who, boolean readOnly) throws IOException {
         long cacheBytes = config.cacheBytes() > 0 ? config.cacheBytes() : Runtime.getRuntime().maxMemory() / DEFAULT_PART_OF_HEAP;
-        return RegisteredMount.start(who, devices, node.identity, server, cacheBytes, node.meters, mountingCancelled::isDone);
+        return RegisteredMount.start(who, readOnly, devices, node.identity, server, cacheBytes, node.meters, mountingCancelled::isDone);
     }
 
     /// A mount can serve before its slot has joined the cluster. The node is not ready until then, because it could not take the server over.

@@ -1,7 +1,6 @@
 package dev.cairn.node.volume;
 
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.SummaryRule;
@@ -30,6 +29,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -51,10 +51,10 @@ public record RegisteredMount(MountClient mount, VolumeClient client, KernelList
     /// Returns when it can be used.
     ///
     /// @param who for the log and for errors
-    static RegisteredMount start(String who, NodeDevices devices, NodeIdentity identity, ServerAccess server, long cacheBytes,
-                              MeterRegistry meters, BooleanSupplier cancelled) throws IOException {
+    static RegisteredMount start(String who, boolean readOnly, NodeDevices devices, NodeIdentity identity, ServerAccess server,
+                                 long cacheBytes, MeterRegistry meters, BooleanSupplier cancelled) throws IOException {
         var registered = new CompletableFuture<Void>();
-        var listener = listener(who, registered);
+        var listener = listener(who, readOnly, registered);
         long latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
         var mount = MountClient.start(server.system(), new MountClient.Options(devices.label().fsid(), identity.nodeId(),
                 identity.incarnation(), devices.directory(), devices::fence, devices::letIn, cacheBytes,
@@ -81,13 +81,17 @@ public record RegisteredMount(MountClient mount, VolumeClient client, KernelList
             // volume must mount.
             var now = Time.now();
             var old = new AtomicBoolean();
-            var root = devices.isReader() ? client.start("find-root", Operation.Hold.READ, null, tx -> Attributes.get(tx, Inode.ROOT_INO))
-                    : client.start("make-root", Operation.Hold.MODIFY, null, tx -> {
+            Supplier<CompletableFuture<Boolean>> makeRoot = () -> client.start("make-root", Operation.Hold.MODIFY, null, tx -> {
                 tx.lockInode(Inode.ROOT_INO, LockMode.WRITE);
                 old.set(Format1Items.remain(tx));
                 if (!old.get()) Namespace.makeRoot(tx, now, ThisUser.uid(), ThisUser.gid());
-                return null;
+                return true;
             });
+            // A change would give a read-only mount a share. And clients come and go, so they must not take the root from all others.
+            var root = !readOnly && !devices.isClient() ? makeRoot.get() : client.start("find-root", Operation.Hold.READ, null, tx -> {
+                tx.lockInode(Inode.ROOT_INO, LockMode.READ);
+                return !Format1Items.remain(tx) && Namespace.hasRoot(tx);
+            }).thenComposeAsync(found -> found ? CompletableFuture.completedFuture(true) : makeRoot.get());
             var started = new RegisteredMount(mount, client, listener);
             var question = new ServerQuestion(server.system(), devices.label().fsid());
             started.awaitRoot(root, who, unlimited, question, cancelled);
@@ -124,11 +128,16 @@ public record RegisteredMount(MountClient mount, VolumeClient client, KernelList
         }
     }
 
-    private static KernelListener listener(String who, CompletableFuture<Void> registered) {
+    private static KernelListener listener(String who, boolean readOnly, CompletableFuture<Void> registered) {
         return new KernelListener() {
             @Override
             public void registered() {
                 registered.complete(null);
+            }
+
+            @Override
+            public boolean beginsReadOnly() {
+                return readOnly;
             }
 
             @Override

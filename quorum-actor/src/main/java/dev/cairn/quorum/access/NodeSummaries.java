@@ -1,5 +1,6 @@
 package dev.cairn.quorum.access;
 
+import dev.cairn.block.Formats;
 import dev.cairn.proto.ConditionReport;
 import dev.cairn.proto.ExchangeSummaries;
 import dev.cairn.proto.NodeSummary;
@@ -9,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.UUID;
 import java.util.function.LongSupplier;
 
 /// The newest summary of each node that this node has heard of, its own included. [NodeService#exchange] carries them.
@@ -23,7 +25,12 @@ public final class NodeSummaries {
     private static final Duration AGE_MAX = Duration.ofDays(3650);
     private static final int NODES_MAX = 4096;
 
-    private record Entry(NodeSummary summary, long madeNanos) {}
+    /// @param digest see [#digestOf]
+    private record Entry(NodeSummary summary, long madeNanos, long digest) {
+        Entry(NodeSummary summary, long madeNanos) {
+            this(summary, madeNanos, summary.hasSlot() ? digestOf(summary) : 0);
+        }
+    }
 
     private final String nodeId;
     private final long incarnation;
@@ -48,6 +55,24 @@ public final class NodeSummaries {
     /// Whether the operator wants to hear of this node's silence, of which no slot or disk would tell.
     public static boolean isAwaited(NodeSummary summary) {
         return summary.hasNotifier() && !summary.hasSlot() && summary.getDisksCount() == 0 && !summary.getStopped();
+    }
+
+    /// Of what a node without a slot acts on. The rest changes all the time and is only shown, so that node gets it when somebody looks.
+    private static long digestOf(NodeSummary slot) {
+        var needed = NodeSummary.newBuilder().setNode(slot.getNode()).setIncarnation(slot.getIncarnation()).setSlot(slot.getSlot())
+                .setStopped(slot.getStopped()).setStopping(slot.getStopping()).setCommitRequest(slot.getCommitRequest())
+                .setEndsMajority(slot.getEndsMajority()).addAllCommittedFor(slot.getCommittedForList()).setReadOnly(slot.getReadOnly())
+                .addAllMounts(slot.getMountsList()).addAllConditions(slot.getConditionsList()).setNotifier(slot.getNotifier())
+                .addAllAcknowledgedSilences(slot.getAcknowledgedSilencesList())
+                .setLastScrub(slot.getLastScrub()).setScrub(slot.getScrub().toBuilder().clearFiles().clearDoneBytes());
+        slot.getSlotsList().forEach(other -> needed.addSlots(other.toBuilder().clearBehind()));
+        return UUID.nameUUIDFromBytes(needed.build().toByteArray()).getLeastSignificantBits();
+    }
+
+    /// False unless a slot has answered lately, because one that went back to an older version refuses the questions.
+    public synchronized boolean allSlotsKnowGatheredNews() {
+        return ofLinkedSlot().isPresent() && entries.values().stream().filter(this::isLastOfSlot)
+                .allMatch(entry -> Formats.knowsGatheredNews(entry.summary.getVersion()));
     }
 
     public String nodeId() {
@@ -108,18 +133,36 @@ public final class NodeSummaries {
     public synchronized ExchangeSummaries question(boolean wantsAll) {
         var question = ExchangeSummaries.newBuilder().setWantsAll(wantsAll);
         Optional.ofNullable(entries.get(nodeId)).map(this::aged).ifPresent(question::setOwn);
+        if (!wantsAll && allSlotsKnowGatheredNews()) {
+            entries.values().stream().filter(entry -> entry.summary.hasSlot()).forEach(entry -> question.addKnownDigests(entry.digest));
+        }
         return question.build();
     }
 
     public synchronized SummariesExchanged answer(ExchangeSummaries question) {
         take(question.getOwn());
         var wanted = entries.values().stream().filter(entry -> question.getWantsAll() || entry.summary.hasSlot());
-        return SummariesExchanged.newBuilder().setNode(nodeId).addAllSummaries(wanted.map(this::aged).toList()).build();
+        var answer = SummariesExchanged.newBuilder().setNode(nodeId);
+        wanted.forEach(entry -> {
+            var summary = aged(entry);
+            if (!question.getWantsAll() && question.getKnownDigestsList().contains(entry.digest)) {
+                answer.addRenewalsBuilder().setDigest(entry.digest).setNr(summary.getNr()).setAgeMillis(summary.getAgeMillis())
+                        .setReadBytes(summary.getReadBytes()).setWrittenBytes(summary.getWrittenBytes());
+            } else {
+                answer.addSummaries(summary);
+            }
+        });
+        return answer.build();
     }
 
     public synchronized void heard(SummariesExchanged answer) {
         lastAnswered = answer.getNode();
         answer.getSummariesList().forEach(this::take);
+        for (var renewal : answer.getRenewalsList()) {
+            entries.values().stream().filter(entry -> entry.digest == renewal.getDigest()).findFirst()
+                    .ifPresent(known -> take(known.summary.toBuilder().setNr(renewal.getNr()).setAgeMillis(renewal.getAgeMillis())
+                            .setReadBytes(renewal.getReadBytes()).setWrittenBytes(renewal.getWrittenBytes()).build()));
+        }
     }
 
     private void take(NodeSummary summary) {
@@ -129,7 +172,10 @@ public final class NodeSummaries {
         }
         var entry = new Entry(summary, nanos.getAsLong() - Duration.ofMillis(summary.getAgeMillis()).toNanos());
         var known = entries.get(node);
-        if (known == null ? entries.size() < NODES_MAX : replaces(entry, known)) {
+        if (known != null && known.summary.getIncarnation() == summary.getIncarnation() && known.summary.getNr() == summary.getNr()) {
+            // The known one may be a renewal, with the details of an earlier summary.
+            entries.put(node, new Entry(summary, known.madeNanos, entry.digest));
+        } else if (known == null ? entries.size() < NODES_MAX : replaces(entry, known)) {
             entries.put(node, entry);
             if (summary.getCommitRequest() != 0 && (known == null || known.summary.getCommitRequest() != summary.getCommitRequest())) {
                 commitRequested.run();

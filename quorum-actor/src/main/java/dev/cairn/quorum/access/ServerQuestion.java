@@ -187,13 +187,8 @@ public final class ServerQuestion {
     }
 
     /// The devices, and how well the volume is protected. Fails when no server answers in time.
-    public CompletionStage<CopiesReport> copies(Duration within) {
-        return copies(false, within);
-    }
-
-    /// @param withUsage also counts the used bytes of each device, which costs the server much more
-    public CompletionStage<CopiesReport> copies(boolean withUsage, Duration within) {
-        return ask(ServerRequest.newBuilder().setManageCopies(ManageCopies.newBuilder().setWantsUsage(withUsage)), within)
+    public CompletionStage<CopiesReport> copies(ManageCopies question, Duration within) {
+        return ask(ServerRequest.newBuilder().setManageCopies(question), within)
                 .thenApply(reply -> unlessRefused(reply).getCopiesReport());
     }
 

@@ -59,6 +59,7 @@ public final class ServerState {
     private RunTable runs = new RunTable();
     /// No event changes it, and no checkpoint has it.
     public final BorrowedSpace borrowed = new BorrowedSpace();
+    public final RecentMapChanges mapChanges = new RecentMapChanges();
     private final TreeMap<Long, MountRecord> mounts = new TreeMap<>(Long::compareUnsigned);
     private final TreeMap<Long, MountRecord> writers = new TreeMap<>(Long::compareUnsigned);
     private ClientKeyTable clientKeys = new ClientKeyTable(ClientKeys.getDefaultInstance());
@@ -89,6 +90,7 @@ public final class ServerState {
             case LOG_RECORDED -> record(event.getLogRecorded());
             case SPACE_GRANTED -> {
                 var granted = event.getSpaceGranted();
+                beginShare(granted.getRid());
                 pools.grant(HolderId.mount(granted.getRid()), Extent.of(granted.getMetadataList()),
                         Extent.of(granted.getDataList()));
             }
@@ -148,6 +150,7 @@ public final class ServerState {
     }
 
     private void changeMap(ChunkMapDelta delta) {
+        mapChanges.add(chunks, delta);
         chunks.apply(delta);
         delta.getChunksList().stream().map(Chunk::of).forEach(chunk -> pools.place(chunk.space(), chunk.blocks(), !chunk.copies().isEmpty()));
     }
@@ -175,14 +178,18 @@ public final class ServerState {
 
     private void join(ServerEvent.MountJoined joined) {
         pools.join(HolderId.mount(joined.getRid()));
-        add(new MountRecord(joined.getRid(), joined.getNodeId(), joined.getNodeIncarnation(), joined.getServed()));
+        add(new MountRecord(joined.getRid(), joined.getNodeId(), joined.getNodeIncarnation(), joined.getServed()), joined.getWithoutShare());
     }
 
     /// A reader has an empty share, because a server of Cairn 0.7 takes it for a writer, and may journal a grant for it.
-    private void add(MountRecord mount) {
+    private void add(MountRecord mount, boolean withoutShare) {
         mounts.put(mount.rid, mount);
-        if (mount.isReader) pools.keepNothingFor(HolderId.mount(mount.rid));
-        else writers.put(mount.rid, mount);
+        if (mount.isReader || withoutShare) pools.keepNothingFor(HolderId.mount(mount.rid));
+        if (!mount.isReader) writers.put(mount.rid, mount);
+    }
+
+    private void beginShare(long rid) {
+        if (!isReader(rid)) pools.beginShare(HolderId.mount(rid));
     }
 
     private void gone(long rid) {
@@ -195,6 +202,7 @@ public final class ServerState {
 
     private void record(ServerEvent.LogRecorded log) {
         var holder = HolderId.mount(log.getRid());
+        beginShare(log.getRid());
         boolean changesRuns = log.hasRun();
         for (long replaced : log.getReplacedInlineRunsList())
             if (runs.get(replaced) != null) {     // else a merge has consumed it meanwhile
@@ -287,7 +295,8 @@ public final class ServerState {
             var holder = HolderId.mount(mount.rid);
             var one = ServerSnapshot.MountSnapshot.newBuilder().setRid(mount.rid).setNodeId(mount.nodeId)
                     .setNodeIncarnation(mount.nodeIncarnation).setServed(mount.served).setMetadataShare(pools.metadataShare(holder).encoded())
-                    .setDataShare(pools.dataShare(holder).encoded()).setForgottenNr(mount.forgottenNr());
+                    .setDataShare(pools.dataShare(holder).encoded()).setForgottenNr(mount.forgottenNr())
+                    .setWithoutShare(!mount.isReader && !pools.hasShare(holder));
             mount.kept().forEach((nr, reply) -> one.addKept(KeptReply.newBuilder().setRequestNr(nr).setReply(reply)));
             snapshot.addMounts(one);
         }
@@ -322,6 +331,7 @@ public final class ServerState {
         state.snapshots = new SnapshotTable(state.pools, snapshot.getVolumeSnapshots());
         state.claims = new ClaimTable(state.pools, state.snapshots, snapshot.getBlockClaims());
         if (snapshot.hasChunkMap()) {
+            state.mapChanges.add(state.chunks, snapshot.getChunkMap());
             state.chunks.apply(snapshot.getChunkMap());
             state.pools.restoreShare(HolderId.UNPLACED, state.unplaced(Role.METADATA), state.unplaced(Role.DATA));
         }
@@ -332,7 +342,7 @@ public final class ServerState {
         for (var mount : snapshot.getMountsList()) {
             var record = new MountRecord(mount.getRid(), mount.getNodeId(), mount.getNodeIncarnation(), mount.getServed());
             record.restore(mount.getForgottenNr(), mount.getKeptList());
-            state.add(record);
+            state.add(record, mount.getWithoutShare());
             state.pools.restoreShare(HolderId.mount(record.rid), ExtentSet.decode(mount.getMetadataShare()), ExtentSet.decode(mount.getDataShare()));
         }
         for (var task : snapshot.getTasksList()) {
@@ -380,9 +390,9 @@ public final class ServerState {
                 .setSnapshotNumbers(snapshots.lastNr()).setChunkMapEntries(chunks().chunkCount()).build();
     }
 
-    /// Of the mounts that need space, so without readers.
+    /// Of the mounts that have a share.
     public int mountCount() {
-        return writers.size();
+        return mounts.isEmpty() ? 0 : mounts.size() - pools.countWithoutShare();
     }
 
     /// For metrics.
@@ -477,6 +487,12 @@ public final class ServerState {
     /// Whether the rid is that of a mount with a client key.
     public boolean isReader(long rid) {
         return mounts.size() > writers.size() && mounts.containsKey(rid) && !writers.containsKey(rid);
+    }
+
+    /// Whether the mount's machine has none of the volume's disks.
+    public boolean isClient(long rid) {
+        var mount = mounts.get(rid);
+        return mount != null && (chunks.hasOwnedDevices() ? !chunks.hasDevicesOf(mount.nodeId) : mount.served);
     }
 
     public ClientKeyTable clientKeys() {

@@ -39,6 +39,25 @@ class NodeSummariesTest {
     }
 
     @Test
+    void a_client_gets_the_details_of_a_slot_only_with_news_or_when_it_looks() {
+        var summary = NodeSummary.newBuilder().setSlot(0).setVersion("0.9.0");
+        slot0.publish(summary);
+        exchange(guest, slot0, false);
+        nanos += Duration.ofSeconds(4).toNanos();
+        slot0.publish(summary.setHowToStart("a detail"));
+        exchange(guest, slot0, false);
+        assertThat(guest.ofLinkedSlot().orElseThrow().getAgeMillis()).isZero();
+        assertThat(guest.ofLinkedSlot().orElseThrow().getHowToStart()).isEmpty();
+        exchange(guest, slot0, true);
+        assertThat(guest.ofLinkedSlot().orElseThrow().getHowToStart()).isEqualTo("a detail");
+
+        slot0.publish(summary.setCommitRequest(7).setVersion("0.8.0"));
+        exchange(guest, slot0, false);
+        assertThat(guest.ofLinkedSlot().orElseThrow().getCommitRequest()).isEqualTo(7);
+        assertThat(guest.question(false).getKnownDigestsList()).as("what an older slot would refuse").isEmpty();
+    }
+
+    @Test
     void a_dead_node_grows_stale_although_slots_pass_its_summary_over_a_slow_network() {
         exchange(guest, slot0, false);
         for (int round = 0; round < 4; round++) {

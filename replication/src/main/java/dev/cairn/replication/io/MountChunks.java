@@ -82,7 +82,7 @@ public final class MountChunks {
 
     /// A delta that does not fit is ignored: [#isBehind] then has the whole map fetched.
     public synchronized void follow(ChunkMapDelta delta) {
-        if (delta.getWhole() ? delta.getVersion() > map.version() : delta.getVersion() == map.version() + 1) {
+        if (delta.getWhole() ? delta.getVersion() > map.version() : map.isFollowedBy(delta)) {
             map.apply(delta);
             writes.follow(map);
             changed();

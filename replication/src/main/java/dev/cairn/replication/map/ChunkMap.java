@@ -20,6 +20,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /// Says on which devices each block has its copies, and which blocks each copy misses. Changed by deltas alone. One thread.
@@ -45,6 +46,8 @@ public final class ChunkMap {
     /// No set is empty.
     private final NavigableMap<Copy, ExtentSet> missing = new TreeMap<>();
     private CopyPolicy policy = CopyPolicy.getDefaultInstance();
+    /// The nodes that own devices; null until somebody asks.
+    private Set<String> owners;
     private long version;
     private int codedChunks;
     private int nextDeviceNr = DATA_DEVICE + 1;
@@ -77,6 +80,12 @@ public final class ChunkMap {
         return CopyBlocks.newBuilder().setCopy(copy.toMessage()).addAllBlocks(Extent.messages(blocks)).build();
     }
 
+    /// Whether a delta that is not whole leads on from this version.
+    public boolean isFollowedBy(ChunkMapDelta delta) {
+        return delta.getFromVersion() == 0 ? delta.getVersion() == version + 1
+                : delta.getFromVersion() <= version && version < delta.getVersion();
+    }
+
     /// @throws IllegalStateException when the delta is not the next one
     public void apply(ChunkMapDelta delta) {
         if (delta.getWhole()) {
@@ -84,15 +93,19 @@ public final class ChunkMap {
             withLeaving.clear();
             codedChunks = 0;
             nextDeviceNr = delta.getNextDeviceNr();
-        } else if (delta.getVersion() != version + 1) {
+        } else if (!isFollowedBy(delta)) {
             throw new IllegalStateException("version %d of the chunk map follows version %d".formatted(delta.getVersion(), version));
         }
+        delta.getStepsList().stream().filter(step -> step.getVersion() > version).forEach(this::change);
         version = delta.getVersion();
         change(delta);
     }
 
     /// Leaves the version as it is.
     void change(ChunkMapDelta delta) {
+        if (delta.getDevicesCount() + delta.getRemovedDevicesCount() > 0) {
+            owners = null;
+        }
         if (delta.hasPolicy()) {
             policy = delta.getPolicy();
         }
@@ -205,6 +218,13 @@ public final class ChunkMap {
     /// Whether each device is opened by one node alone. That is so for all devices of a volume, or for none.
     public boolean hasOwnedDevices() {
         return !devices.isEmpty() && isOwned(devices.firstEntry().getValue());
+    }
+
+    public boolean hasDevicesOf(String nodeId) {
+        if (owners == null) {
+            owners = devices.values().stream().map(VolumeDevice::getNodeId).collect(Collectors.toSet());
+        }
+        return owners.contains(nodeId);
     }
 
     /// Whether some chunk on the device cannot be decoded from the complete copies on other devices that are in.

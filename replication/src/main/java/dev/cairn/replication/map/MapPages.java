@@ -67,7 +67,7 @@ public final class MapPages {
     }
 
     public void follow(ChunkMapDelta delta) {
-        if (received != null && delta.getVersion() == received.version() + 1) {
+        if (received != null && received.isFollowedBy(delta)) {
             received.apply(delta);
         }
     }

@@ -15,7 +15,7 @@ final class MetadataDemand {
 
     /// A smaller space grows now. The files can take half as much again meanwhile.
     static long neededBlocks(SpacePools pools) {
-        return overheadBlocks(pools) + fileBlocks(pools) * 3 / 2;
+        return Math.max(pools.metadataBlocksAwaited(), overheadBlocks(pools) + fileBlocks(pools) * 3 / 2);
     }
 
     /// Compaction makes the room for this size ahead of need.
@@ -37,6 +37,6 @@ final class MetadataDemand {
     }
 
     static int mountCount(SpacePools pools) {
-        return (int) pools.holders().stream().filter(holder -> holder.kind() == HolderId.Kind.MOUNT).count();
+        return (int) pools.holders().stream().filter(holder -> holder.kind() == HolderId.Kind.MOUNT && pools.hasShare(holder)).count();
     }
 }

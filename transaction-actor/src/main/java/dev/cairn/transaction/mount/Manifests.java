@@ -21,6 +21,8 @@ final class Manifests {
     private final Transactions transactions;
 
     private boolean asked;
+    /// The server has not sent this version, because the mount was idle.
+    private long withheldVersion;
     /// From the claim of a job until its end.
     private boolean merging;
     /// Damaged blocks that the manifest still uses, and the runs among theirs that the server has not been told of.
@@ -41,6 +43,12 @@ final class Manifests {
         session.send(ServerRequest.newBuilder().setGetManifest(GetManifest.getDefaultInstance()));
     }
 
+    /// No operation may begin then: it would read without a lock what is long out of date, or read blocks that have other contents now.
+    boolean isWithheld() {
+        return withheldVersion > transactions.runs().version();
+    }
+
+    /// @param manifest of version 0 if a delta has come instead
     void fetched(Manifest manifest) {
         asked = false;
         if (manifest.getVersion() >= transactions.runs().version()) transactions.follow(RunSet.of(manifest));
@@ -48,8 +56,11 @@ final class Manifests {
 
     /// @return whether a newer manifest is in hand now
     boolean follow(ManifestDelta delta) {
+        withheldVersion = Math.max(withheldVersion, delta.getWithheldVersion());
         if (delta.getToVersion() <= transactions.runs().version()) return false;
         if (!transactions.runs().canApply(delta)) {
+            // The delta may have come instead of a whole manifest, which the waiting operations then ask for again.
+            if (asked) withheldVersion = Math.max(withheldVersion, delta.getToVersion());
             ask();
             return false;
         }

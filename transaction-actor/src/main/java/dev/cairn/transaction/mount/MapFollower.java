@@ -30,6 +30,7 @@ final class MapFollower {
     private static final Duration SETTLE_AFTER = Duration.ofMillis(750);
     /// A disk that takes no writes fails hundreds of jobs for one reason.
     private static final Duration LOG_EVERY = Duration.ofMinutes(1);
+    private static final Duration SPARED_FOR = Duration.ofSeconds(5);
 
     private final ChunkIo io;
     private final MountChunks chunks;
@@ -47,6 +48,7 @@ final class MapFollower {
     private long settledVersion;
     private long settledAtNanos;
     private long logAgainAtNanos;
+    private long claimAgainAtNanos;
 
     MapFollower(ChunkIo io, CoordinatorMeters meters, Effects effects, ServerSession session, Consumer<List<Extent>> drain) {
         this.meters = meters;
@@ -56,6 +58,7 @@ final class MapFollower {
         chunks = io.chunks();
         rounds = new RoundFollower(chunks.compaction, drain);
         logAgainAtNanos = effects.nowNanos;
+        claimAgainAtNanos = effects.nowNanos;
     }
 
     /// Comes first for each message, because whatever else it says may build on its version of the map.
@@ -63,7 +66,9 @@ final class MapFollower {
         chunks.require(message.getMapVersion(), message.getTerm());
         rounds.heard(message);
         if (message.hasMapDelta()) {
-            if (message.getMapDelta().getVersion() == chunks.version() + 1) {
+            if (chunks.look(map -> map.isFollowedBy(message.getMapDelta()))) {
+                message.getMapDelta().getStepsList().stream().filter(step -> step.getVersion() > chunks.version())
+                        .forEach(step -> step.getDevicesList().forEach(this::logChange));
                 message.getMapDelta().getDevicesList().forEach(this::logChange);
             }
             chunks.follow(message.getMapDelta());
@@ -75,6 +80,10 @@ final class MapFollower {
         if (message.getReply().getMapFollowed().hasMap()) {
             chunks.follow(message.getReply().getMapFollowed().getMap());
         }
+    }
+
+    /// Follows the registration with a new server, which would otherwise take this mount for an old one, and send the whole map.
+    void catchUp() {
         if (chunks.isBehind()) {
             ask(false);
         }
@@ -119,7 +128,7 @@ final class MapFollower {
         if (asking || chunks.hasEnded() || (chunks.version() == 0 && !chunks.isBehind())) {
             return;
         }
-        boolean mayClaim = onTick || (endedJob != null && endedJob.getCopiedCount() > 0);
+        boolean mayClaim = (onTick && effects.nowNanos - claimAgainAtNanos >= 0) || (endedJob != null && endedJob.getCopiedCount() > 0);
         var follow = FollowMap.newBuilder().setWantsMap(chunks.isBehind()).addAllSlowDevices(slowDevices())
                 .addAllVerified(chunks.takeVerified()).addAllDamaged(chunks.takeDamage()).addAllSalvage(chunks.takeSalvage())
                 .addAllVerifying(chunks.takeVerifying())
@@ -156,6 +165,9 @@ final class MapFollower {
 
     private void answered(ServerReply reply) {
         asking = false;
+        if (reply.getMapFollowed().getSparesClient()) {
+            claimAgainAtNanos = effects.nowNanos + SPARED_FOR.toNanos();
+        }
         reply.getMapFollowed().getHealingList().forEach(this::noteHealing);
         if (reply.getMapFollowed().hasJob() && !chunks.hasEnded()) {
             copying = true;

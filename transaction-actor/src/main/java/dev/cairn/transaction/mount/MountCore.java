@@ -210,6 +210,7 @@ public final class MountCore {
             registration.registerAgain(programLocks.held());
             cuts.end();
         }
+        mapFollower.catchUp();
         if (message.hasPassSeqs() || message.hasCutStep()) settings.listener().othersWait();
         switch (message.getBodyCase()) {
             case REPLY -> replied(message.getReply());

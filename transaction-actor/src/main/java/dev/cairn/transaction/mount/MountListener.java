@@ -14,6 +14,11 @@ public interface MountListener {
     /// The server knows the mount; operations run from now on.
     void registered();
 
+    /// Whether programs are not expected to write, so that the mount registers without a share of the space.
+    default boolean beginsReadOnly() {
+        return false;
+    }
+
     /// The mount has stopped working for good; every operation gets EIO.
     void failed(String why);
 

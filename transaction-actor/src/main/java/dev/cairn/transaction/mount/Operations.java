@@ -109,7 +109,8 @@ final class Operations {
         }
         boolean serves = registration.serving() && registration.leaseHolds() && !(changesHeld && beginsChange(operation));
         boolean allocates = operation.hold().compareTo(Operation.Hold.MAY_ALLOCATE) >= 0;
-        if (operation.isNonBlocking() && (!serves || pauses(operation) || (allocates && slowDown.isDue()))) {
+        boolean lacksManifest = serves && manifests.isWithheld();
+        if (operation.isNonBlocking() && (!serves || lacksManifest || pauses(operation) || (allocates && slowDown.isDue()))) {
             end(operation, lacking, Errno.EAGAIN);
             return;
         }
@@ -122,6 +123,11 @@ final class Operations {
             // Another mount may need these locks to write back its mappings.
             lacking.keepLocks(List.of(), Long.MIN_VALUE, transactions.whenFree);
             operation.paused();
+            return;
+        }
+        if (lacksManifest) {
+            park(operation, lacking, Kind.MANIFEST);
+            manifests.ask();
             return;
         }
         if (allocates && !lacking.slowedDown && slowDown.next()) {
@@ -352,7 +358,7 @@ final class Operations {
 
     /// Cancelled operations end if they wait for the server, a lock or a snapshot.
     void endCancelled() {
-        var cancelled = Stream.of(Kind.LOCK, Kind.LEASE, Kind.SNAPSHOT).flatMap(kind -> waits.lacking(kind).stream())
+        var cancelled = Stream.of(Kind.LOCK, Kind.LEASE, Kind.MANIFEST, Kind.SNAPSHOT).flatMap(kind -> waits.lacking(kind).stream())
                 .filter(parked -> parked.operation().isCancelled()).toList();
         waitingForLock.values().forEach(queue -> queue.removeAll(cancelled));
         for (var parked : cancelled) if (waits.unpark(parked)) end(parked.operation(), parked.lacking(), Errno.EINTR);

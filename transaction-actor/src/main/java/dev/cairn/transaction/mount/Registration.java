@@ -67,7 +67,8 @@ final class Registration {
     }
 
     void register(long refusedRid) {
-        session.send(ServerRequest.newBuilder().setRegisterMount(identity().setRefusedRid(refusedRid)));
+        session.send(ServerRequest.newBuilder().setRegisterMount(identity().setRefusedRid(refusedRid)
+                .setReadOnly(settings.listener().beginsReadOnly())));
     }
 
     private RegisterMount.Builder identity() {

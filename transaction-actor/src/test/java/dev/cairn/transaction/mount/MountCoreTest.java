@@ -64,7 +64,7 @@ class MountCoreTest {
                     if (method.getName().equals("revoked")) {
                         ((Runnable) arguments[3]).run();
                     }
-                    return null;
+                    return method.getReturnType() == boolean.class ? false : null;
                 });
         return new MountSettings(1, RID, "node", 1, ChunkIo.of(new ChunkMap(), device, device), device,
                 new TrackedDevice(device), _ -> {}, () -> {},

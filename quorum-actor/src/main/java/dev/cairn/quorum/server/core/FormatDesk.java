@@ -64,7 +64,11 @@ public final class FormatDesk {
 
     /// Only the version tells: the filter of an older slot would refuse a read-only client that registered with a new field.
     boolean predatesSurveys(long rid) {
-        return programs.containsKey(rid) && programs.get(rid).version.matches("0\\.[0-8](\\D.*)?");
+        return programs.containsKey(rid) && !knowsGatheredNews(rid);
+    }
+
+    boolean knowsGatheredNews(long rid) {
+        return programs.containsKey(rid) && Formats.knowsGatheredNews(programs.get(rid).version);
     }
 
     void describe(MountsSeen.Mount.Builder mount) {

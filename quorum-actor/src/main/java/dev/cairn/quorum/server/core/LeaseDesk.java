@@ -2,6 +2,7 @@ package dev.cairn.quorum.server.core;
 
 import dev.cairn.link.TokenBucket;
 import dev.cairn.proto.ServerEvent.MountGone.Cause;
+import dev.cairn.quorum.server.decision.BackgroundWorkers;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.decision.Eviction;
 import dev.cairn.quorum.server.decision.Fencing;
@@ -40,6 +41,7 @@ final class LeaseDesk {
     private final ServerSettings settings;
     private final LockTable locks;
     private final NodeTable nodes;
+    final BackgroundWorkers workers;
     private final Map<Long, Long> heardNanos = new HashMap<>();     // asked by rid only, never walked
     /// Mounts whose I/O is not refused yet, for all that is known.
     private final TreeMap<Long, Cause> givenUp = new TreeMap<>();
@@ -65,6 +67,7 @@ final class LeaseDesk {
         this.state = state;
         this.settings = settings;
         this.locks = locks;
+        workers = new BackgroundWorkers(state, rid -> lives(rid) && isHeard(rid));
     }
 
     void startTerm(long nowNanos) {
@@ -106,9 +109,10 @@ final class LeaseDesk {
         return nowNanos - heardNanos.getOrDefault(rid, nowNanos);
     }
 
-    /// The writer that is most likely to get a message.
+    /// Of the mounts that do background work, the one that is most likely to get a message.
     Optional<Long> heardLast() {
-        return state.writers().keySet().stream().filter(this::lives).min(Comparator.comparingLong(rid -> silentNanos(rid, lastTick)));
+        return state.writers().keySet().stream().filter(this::lives).filter(workers::admits)
+                .min(Comparator.comparingLong(rid -> silentNanos(rid, lastTick)));
     }
 
     /// Registered, and not given up.

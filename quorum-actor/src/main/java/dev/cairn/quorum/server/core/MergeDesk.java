@@ -14,6 +14,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.server.decision.BackgroundWorkers;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.RunTable;
 import dev.cairn.quorum.state.Runs;
@@ -43,12 +44,14 @@ final class MergeDesk {
     private final RequestValidator validator;
     private final ManifestNews manifest;
     private final MergePlanner planner;
+    private final BackgroundWorkers workers;
     private long lastCommit;
     private long emptiedUntil;
     private long noOfferBefore;
     private long lastOffered;     // the rid that the last offer went to
 
-    MergeDesk(ServerState state, RequestValidator validator, ManifestNews manifest) {
+    MergeDesk(ServerState state, RequestValidator validator, ManifestNews manifest, BackgroundWorkers workers) {
+        this.workers = workers;
         this.state = state;
         this.validator = validator;
         this.manifest = manifest;
@@ -79,10 +82,11 @@ final class MergeDesk {
 
     /// Says to one mount that there is work: to `preferred`, or in turn.
     void offer(DecisionDraft draft, long preferred, long nowNanos) {
-        if (state.mountCount() == 0 || nowNanos - noOfferBefore < 0 || !planner.mayWant(zeal(nowNanos))
+        if (nowNanos - noOfferBefore < 0 || !planner.mayWant(zeal(nowNanos))
                 || planner.next(zeal(nowNanos)) == null) return;
-        var next = state.writers().higherKey(lastOffered);
-        long rid = preferred != 0 ? preferred : next != null ? next : state.writers().firstKey();
+        var rids = workers.all();
+        if (rids.isEmpty()) return;
+        long rid = rids.contains(preferred) ? preferred : rids.get((rids.indexOf(lastOffered) + 1) % rids.size());
         lastOffered = rid;
         noOfferBefore = nowNanos + OFFER_AGAIN_NANOS;
         draft.send(rid, ServerMessage.newBuilder().setMergeAvailable(MergeAvailable.getDefaultInstance()));
@@ -90,7 +94,7 @@ final class MergeDesk {
 
     void claim(DecisionDraft draft, long rid, long nr, ClaimMerge claim, long nowNanos) {
         planner.rewrite(claim.getDamagedRunIdsList());
-        var plan = planner.next(zeal(nowNanos));
+        var plan = workers.admits(rid) ? planner.next(zeal(nowNanos)) : null;
         for (int i = 0; i < SUNK_AT_ONCE && plan instanceof MergePlanner.Plan.Sink(RunRef run, int level); i++) {
             draft.emit(ServerEvent.newBuilder().setRunSunk(
                     ServerEvent.RunSunk.newBuilder().setRunId(run.getRunId()).setLevel(level)));
@@ -185,7 +189,7 @@ final class MergeDesk {
         draft.emit(ServerEvent.newBuilder().setMergeApplied(applied));
         recorded(draft, request, planner.next(zeal(nowNanos)) != null);
         // The blocks of what was merged are free now, and may soon have other contents.
-        manifest.tellAll(draft);
+        manifest.tellAfterMerge(draft);
     }
 
     /// Whether the job had the largest space there is, and it was not enough.

@@ -38,6 +38,10 @@ final class MergePlanner {
     static final int LOGS_MIN = 4, LOGS_MAX = 10;
     /// Small commits live in the manifest itself; these many weigh as much as one log.
     static final int INLINE_PER_LOG = 32;
+    /// A busy mount adds a log every five seconds, however little it writes. So each has one in the round, and some that wait for the next.
+    static final int LOGS_PER_WRITER = 3;
+    /// A round takes as many logs of at most this size as the reserve allows, because they cost less than the level that it rewrites.
+    private static final int SMALL_LOG_BLOCKS = 16;
     static final long ROUND_INLINE_BYTES_MAX = 4 << 20;
     static final int LEVEL_RATIO = 8;
     /// Commit logs that weigh this part of level 1 are worth rewriting it, when there are enough of them.
@@ -125,9 +129,12 @@ final class MergePlanner {
         return runs.weight(0) - runs.inlineLogs() + runs.inlineBytes() / SpacePools.METADATA_BLOCK_BYTES;
     }
 
-    /// How far merging is behind: mounts slow down from 12 logs on, and at 32 do so fully.
+    /// How far merging is behind: mounts slow down from 12 logs on, and at 32 do so fully. Each further writer's first logs do not count.
     int slowDownPercent() {
-        return (int) Math.clamp((debt() - 12) * 5, 0, 100);
+        long excess = debt() - 12;
+        if (excess <= 0) return 0;
+        long owners = state.runs().logs().stream().mapToLong(RunRef::getOwnerRid).distinct().count();
+        return (int) Math.clamp((excess - LOGS_PER_WRITER * (owners - 1)) * 5, 0, 100);
     }
 
     /// What a level should hold at most: level 1 four outputs of a job.
@@ -178,7 +185,7 @@ final class MergePlanner {
             if (Runs.isInline(run)) {
                 inlineBytes += run.getInlineBlock().size();
             } else {
-                full++;
+                if (Runs.weight(run) > SMALL_LOG_BLOCKS) full++;
                 // Until the round ends: the block in which a job ended, index, filter and summary. The reserve counts on this bound.
                 kept += 1 + run.getIndexBlocks() + run.getBloomBlocks() + run.getSummaryBlocks();
             }

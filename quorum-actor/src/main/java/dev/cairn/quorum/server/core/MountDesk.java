@@ -26,7 +26,7 @@ import java.util.List;
 /// Registers mounts, and frees all that a mount has held when it is gone. [LeaseDesk] decides when a mount is given up.
 record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, FormatDesk formats, LeaseDesk leases,
         HandoverDesk handovers, NodeTable alive, ManifestNews manifest, LockDesk locks, HorizonDesk horizon, FileLockDesk fileLocks,
-        OpenFilesDesk openFiles, ArchiveDesk archive, FreeingDesk freeing, ChunkDesks chunks) {
+        OpenFilesDesk openFiles, ArchiveDesk archive, FreeingDesk freeing, ChunkDesks chunks, MountAdmission admission) {
     // ---- coming
 
     void register(DecisionDraft draft, ServerRequest request, RegisterMount register, long nowNanos) {
@@ -66,7 +66,11 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
                     + "Unmount it there first; only a volume that mkfs has made without --exclusive can be shared");
             return;
         }
+        var verdict = admission.judge(rid, register, nowNanos);
+        if (verdict == MountAdmission.Verdict.REFUSED) draft.refuse(request, Refused.Kind.IN_USE, admission.whyRefused());
+        if (verdict == MountAdmission.Verdict.REFUSED || verdict == MountAdmission.Verdict.WAITS) return;
         draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid)
+                .setWithoutShare(verdict == MountAdmission.Verdict.WITHOUT_SHARE)
                 .setNodeId(register.getNodeId()).setNodeIncarnation(register.getNodeIncarnation()).setServed(register.getServed())));
         leases.heard(rid, nowNanos);
         chunks.maps.joined(rid);

@@ -2,6 +2,7 @@ package dev.cairn.quorum.server.core;
 
 import dev.cairn.allocator.HolderId;
 import dev.cairn.proto.FarewellTaken;
+import dev.cairn.proto.Manifest;
 import dev.cairn.proto.Refused;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.ServerEvent;
@@ -105,13 +106,13 @@ public final class ServerCore {
         fileLocks = new FileLockDesk(wanted -> ParkingDesk.reserves(state, wanted));
         parking = new ParkingDesk(state, fileLocks, openFiles);
         archive = new ArchiveDesk(rid -> state.mounts().get(rid).nodeId, this::heardWriters);
-        merges = new MergeDesk(state, validator, manifest);
         reading = new StateReading(state);
         clock = new ServerClock(state, timeOfDay);
         nodes = new NodeTable(state, settings);
         var snapshotLeases = new SnapshotLeases(settings.leaseGrace(), () -> isOnlySlot || nodes.allHonourSnapshotLeases());
         freeing = new FreeingDesk(state, snapshotLeases::isDeleting);
         leases = new LeaseDesk(state, settings, lockTable, nodes);
+        merges = new MergeDesk(state, validator, manifest, leases.workers);
         chunks = new ChunkDesks(state, settings, leases::lives, leases::isHeard, nodes, timeOfDay);
         size = new SizeDesk(state, capacity, chunks.mirror);
         snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0, snapshotLeases);
@@ -121,7 +122,7 @@ public final class ServerCore {
         totals = new TotalsDesk(state);
         commits = new CommitDesk(state, validator, manifest, locks, horizon, freeing, merges, snapshots, timeOfDay);
         mounts = new MountDesk(state, settings, clock, formats, leases, handovers, nodes, manifest, locks, horizon, fileLocks, openFiles,
-                archive, freeing, chunks);
+                archive, freeing, chunks, new MountAdmission(state));
         surveys = new ActivitySurveys(state, leases, formats, fileLocks);
         confirmations = new ConfirmationDesk(state, leases, handovers, nodes, mounts);
         readers = new ReaderDesk(state, leases, lockTable, fileLocks, openFiles, chunks, manifest, formats,
@@ -194,10 +195,13 @@ public final class ServerCore {
     public Renewer renewer(long nowNanos) {
         var message = draft.stamped(ServerMessage.newBuilder());
         var reply = mounts.renewal(nowNanos);
+        long mapVersion = message.getMapVersion();
         return (request, atNanos) -> {
             if (request.getProtocol() != PROTOCOL || request.getFsid() != state.geometry().getFsid() || !leases.lives(request.getRid())
                     || isOfExpelledMount(request)) return Optional.empty();
             leases.heard(request.getRid(), atNanos);
+            // A subscriber has yet to get the latest changes, and would think that it has missed them.
+            message.setMapVersion(draft.mapPublisher.isSubscriber(request.getRid()) ? 0 : mapVersion);
             return Optional.of(message.setRid(request.getRid()).setReply(reply.setRequestNr(request.getRequestNr())).build());
         };
     }
@@ -321,6 +325,8 @@ public final class ServerCore {
             draft.refuse(request, Refused.Kind.WRITES_LOST, "no copy has some of its writes any more");
             return;
         }
+        // With any answer the mount forgets its reports, and relies on the map instead.
+        if (request.getWritesCount() > 0) draft.mapPublisher.tell(rid);
         if (request.hasCommitLog()) chunks.committed();
         if (request.hasCompleteMerge()) chunks.devices.written();
         answer.run();
@@ -360,6 +366,7 @@ public final class ServerCore {
         }
         snapshots.expireLeases(draft, nowNanos);
         snapshots.reclaim(draft);
+        mounts.admission().tick(nowNanos);
         chunks.tick(draft, nowNanos);
         mounts.endFenced(draft);
         parking.tick(draft, nowNanos);
@@ -369,7 +376,8 @@ public final class ServerCore {
         cuts.tick(draft, nowNanos);
         horizon.answer(draft, lockTable.allKnown());
         merges.offer(draft, 0, nowNanos);
-        manifest.tellAll(draft);
+        draft.mapPublisher.tick();
+        manifest.tick(draft, formats::knowsGatheredNews);
         return draft.take();
     }
 
@@ -396,8 +404,9 @@ public final class ServerCore {
     }
 
     private void sendManifest(ServerRequest request) {
+        boolean hasDifference = manifest.wake(draft, request.getRid());
         manifest.knows(request.getRid());
-        draft.reply(request, ServerReply.newBuilder().setManifest(state.manifest()));
+        draft.reply(request, ServerReply.newBuilder().setManifest(hasDifference ? Manifest.getDefaultInstance() : state.manifest()));
     }
 
     public String snapshotTrouble(long nowNanos) {
@@ -414,8 +423,15 @@ public final class ServerCore {
                 archive.waits(rid -> !state.isReader(rid), nowNanos).longest(), archive.agents(), archive.done());
     }
 
+    /// Machines with disks come first.
     private List<Long> heardWriters() {
-        return state.writers().keySet().stream().filter(leases::lives).filter(leases::isHeard).toList();
+        return state.writers().keySet().stream().filter(leases::lives).filter(leases::isHeard)
+                .sorted(Comparator.comparing(state::isClient)).toList();
+    }
+
+    /// See [ChunkDesks#visitedEntries].
+    public long visitedMapEntries() {
+        return chunks.visitedEntries();
     }
 
     public int locks() {
@@ -478,6 +494,7 @@ public final class ServerCore {
         if (!formats.admits(rid, register)) draft.refuse(request, Refused.Kind.WRONG_PROTOCOL, formats.whyNotAdmitted(rid));
         else if (!state.mounts().containsKey(rid)) mounts.register(draft, request, register, nowNanos);
         else once(request, nowNanos, () -> mounts.registerAgain(draft, request, register));
+        if (leases.lives(rid) && formats.knowsGatheredNews(rid)) draft.mapPublisher.subscribe(rid);
         parking.registered(draft, rid);
     }
 

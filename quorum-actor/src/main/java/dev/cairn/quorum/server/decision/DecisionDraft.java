@@ -30,6 +30,7 @@ public final class DecisionDraft {
     private static final long SEQS_RESERVED_AT_ONCE = 4096;
 
     public final DataChoice dataChoice;
+    public final MapPublisher mapPublisher;
     private final ServerState state;
     private final List<Fencing.Mount> fences = new ArrayList<>();
     private final List<ServerEvent> events = new ArrayList<>();
@@ -42,10 +43,12 @@ public final class DecisionDraft {
     public DecisionDraft(ServerState state) {
         this.state = state;
         dataChoice = new DataChoice(state);
+        mapPublisher = new MapPublisher(state, this);
     }
 
     /// Ends this decision and begins the next.
     public Decision take() {
+        mapPublisher.endDecision();
         var decision = new Decision(fences, events, sends);
         fences.clear();
         events.clear();
@@ -77,7 +80,8 @@ public final class DecisionDraft {
     }
 
     public void send(long rid, ServerMessage.Builder message) {
-        sends.add(stamped(message).setRid(rid).build());
+        long mapVersion = mapPublisher.prepare(rid, message);
+        sends.add(stamped(message).setMapVersion(mapVersion).setRid(rid).build());
     }
 
     public ServerMessage.Builder stamped(ServerMessage.Builder message) {
@@ -152,8 +156,8 @@ public final class DecisionDraft {
         var holder = HolderId.mount(rid);
         var grantedMetadata = new ArrayList<Extent>();
         List<Extent> grantedData = List.of();
-        if (data) grantedData = dataChoice.choose(rid, dataWanted, GRANT_EXTENTS_MAX);
-        if (metadata) {
+        if (data && pools.hasShare(holder)) grantedData = dataChoice.choose(rid, dataWanted, GRANT_EXTENTS_MAX);
+        if (metadata && pools.hasShare(holder)) {
             long missing = pools.metadataRefill(holder);
             // A swap may be due before the grant, and another one when the grant has emptied the pool.
             for (int pool = 0; pool < 2 && missing > 0; pool++) {

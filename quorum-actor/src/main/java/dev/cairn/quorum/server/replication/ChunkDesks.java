@@ -20,6 +20,7 @@ public final class ChunkDesks {
     public final DeviceDesk devices;
     final CopyDesk copies;
     public final MirrorDesk mirror;
+    private final ServerState state;
     private final HealingDesk healing;
     private final SalvageDesk salvage;
     private final VerificationDesk verification;
@@ -27,11 +28,13 @@ public final class ChunkDesks {
     private final PlacementDesk placement;
     private final ProtectionDesk protection;
     private final LongPredicate works;
+    private long sentChunks;
 
     /// @param timeOfDay in milliseconds since 1970
     public ChunkDesks(ServerState state, ServerSettings settings, LongPredicate lives, LongPredicate isHeard, NodeTable nodes,
             LongSupplier timeOfDay) {
         LongSupplier unixSeconds = () -> timeOfDay.getAsLong() / 1000;
+        this.state = state;
         maps = new MapDesk(state, lives);
         mirror = new MirrorDesk(state, maps);
         healing = new HealingDesk(state, maps, unixSeconds);
@@ -70,6 +73,11 @@ public final class ChunkDesks {
         protection.tick();
     }
 
+    /// How many copies and chunks the requests of this term have made the server look at.
+    public long visitedEntries() {
+        return copies.visitedCopies() + protection.countedChunks() + sentChunks;
+    }
+
     public void committed() {
         devices.written();
     }
@@ -78,7 +86,7 @@ public final class ChunkDesks {
         long rid = request.getRid();
         var answer = MapFollowed.newBuilder();
         maps.settled(rid, follow.getSettledVersion());
-        devices.slow(draft, follow.getSlowDevicesList());
+        devices.slow(draft, follow.getSlowDevicesList(), state.isClient(rid));
         answer.addAllHealing(healing.foundBad(draft, follow.getDamagedList()));
         follow.getSalvageList().forEach(block -> salvage.heard(draft, block));
         follow.getVerifyingList().forEach(protection::progressed);
@@ -89,9 +97,10 @@ public final class ChunkDesks {
             devices.written();
         }
         if (follow.getClaimsJob()) {
+            answer.setSparesClient(!copies.employs(rid));
             copies.claim(rid, nowNanos).ifPresent(job -> answer.setJob(job.toBuilder().setVerifiedLater(verification.isPossible())));
         }
-        if (follow.getWantsMap()) {
+        if (follow.getWantsMap() && (follow.getMapPosition() > 0 || !draft.mapPublisher.catchUp(rid, follow.getSettledVersion()))) {
             addMap(answer, follow);
         }
         draft.reply(request, ServerReply.newBuilder().setMapFollowed(answer));
@@ -100,6 +109,7 @@ public final class ChunkDesks {
     /// A mount of version 0.5 knows no pages.
     private void addMap(MapFollowed.Builder answer, FollowMap follow) {
         var page = MapPages.page(maps.map(), follow.getMapPosition(), follow.hasMapPosition() ? MapPages.PAGE_ENTRIES : Integer.MAX_VALUE);
+        sentChunks += page.getPart().getChunksCount();
         if (page.getPosition() == 0 && page.getNextPosition() == 0) {
             answer.setMap(page.getPart());
         } else {

@@ -9,6 +9,7 @@ import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.MapFollowed;
 import dev.cairn.proto.RebuildForecast;
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.quorum.server.decision.BackgroundWorkers;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.decision.WithheldBlocks;
 import dev.cairn.quorum.state.ServerState;
@@ -80,7 +81,7 @@ final class CompactionDesk {
     /// A mount that falls silent loses its round.
     void retainWorkers(LongPredicate works) {
         able.keySet().retainAll(state.mounts().keySet());
-        workers = able.keySet().stream().filter(rid -> able.getOrDefault(rid, false) && works.test(rid)).toList();
+        workers = new BackgroundWorkers(state, works.and(rid -> able.getOrDefault(rid, false))).all();
     }
 
     /// See [Occupancy#compactedBytes].

@@ -9,6 +9,7 @@ import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.server.decision.BackgroundWorkers;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.replication.ReadErrors.Phase;
 import dev.cairn.quorum.server.replication.ReadErrors.Stuck;
@@ -28,6 +29,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -55,6 +57,8 @@ final class CopyDesk {
     /// Each drop is a barrier of the journal, during which the server answers nobody. So drops are gathered while jobs run.
     private static final int TICKS_BETWEEN_DROPS = 40;
     private static final int CANDIDATES_MAX = 16;
+    /// A claim looks at so many copies. If none has a job for the mount, its next claim goes on behind them.
+    static final int COPIES_PER_CLAIM = 128;
     /// Each gap between files would split a missing set, and an old volume has millions. That ends at so many extents in all.
     static final int SPLIT_EXTENTS_MAX = 1 << 14;
     /// A mount that finds no job asks again at its next tick, so the rate holds only over this time.
@@ -75,16 +79,28 @@ final class CopyDesk {
     /// @param sources the fewest whose loss destroys the blocks
     private record Candidate(Copy copy, List<Copy> targets, List<Extent> blocks, long sources, int distance, Phase phase) {}
 
+    /// Where a mount's next claim begins, counted through the queue once for each phase.
+    ///
+    /// @param found its last claim has got a job there
+    private record Position(int index, boolean found) {}
+
     final ReadErrors errors;
     private final ServerState state;
     private final MapDesk maps;
     private final DeviceDesk devices;
     private final LongPredicate works;
+    private final BackgroundWorkers workerChoice;
+    /// Those of the present claim.
+    private List<Long> workerRids = List.of();
+    /// By rid.
+    private final Map<Long, Position> positions = new HashMap<>();
     /// By rid.
     private final Map<Long, Job> jobs = new TreeMap<>();
     private final Map<Copy, Trouble> troubles = new TreeMap<>();
     private List<Copy> queue = List.of();
     private long queueAgeTicks;
+    private long queueVersion = -1;
+    private long visitedCopies;
     private long ticksUntilDrop;
     /// The next tick looks for free blocks from this copy and block on. Null: from the first copy.
     private Copy sweepCopy;
@@ -99,6 +115,7 @@ final class CopyDesk {
         this.maps = maps;
         this.devices = devices;
         this.works = works;
+        workerChoice = new BackgroundWorkers(state, works);
         errors = new ReadErrors(state);
         maps.onTouched((copy, blocks) -> {
             jobs.values().stream().filter(job -> job.copy.space() == copy.space()).forEach(job -> job.unspoiled.exclude(blocks));
@@ -113,6 +130,11 @@ final class CopyDesk {
     /// What jobs have copied in this term.
     long copiedBytes() {
         return copiedBytes;
+    }
+
+    /// How many copies the claims of this term have looked at.
+    long visitedCopies() {
+        return visitedCopies;
     }
 
     Map<Copy, Trouble> troubles() {
@@ -180,6 +202,7 @@ final class CopyDesk {
         errors.tick(nowNanos);
         giveUp(draft, errors.unused(nowNanos));
         jobs.keySet().retainAll(state.mounts().keySet());
+        positions.keySet().retainAll(state.mounts().keySet());
         troubles.keySet().retainAll(maps.map().missing().keySet());
         draft.dataChoice.avoid(troubles.keySet().stream().map(Copy::device).collect(Collectors.toSet()));
         queueAgeTicks++;
@@ -252,22 +275,42 @@ final class CopyDesk {
 
     // ---- jobs
 
+    boolean employs(long rid) {
+        return workerChoice.admits(rid);
+    }
+
     /// The job that the mount has, or a new one: the blocks with the fewest copies first, and of those the nearest to the mount.
     Optional<CopyJob> claim(long rid, long nowNanos) {
-        if (!jobs.containsKey(rid) && limit.isDue(nowNanos)) {
-            errors.phases().stream().flatMap(phase -> best(rid, phase, nowNanos).stream()).findFirst()
-                    .ifPresent(best -> give(rid, best, nowNanos));
+        if (!jobs.containsKey(rid) && limit.isDue(nowNanos) && employs(rid)) {
+            workerRids = workerChoice.all();
+            search(rid, nowNanos).ifPresent(best -> give(rid, best, nowNanos));
         }
         return Optional.ofNullable(jobs.get(rid)).map(Job::message);
     }
 
-    private Optional<Candidate> best(long rid, Phase phase, long nowNanos) {
+    private Optional<Candidate> search(long rid, long nowNanos) {
+        var copies = queue();
+        var phases = errors.phases();
+        var last = positions.remove(rid);
+        if (copies.size() <= COPIES_PER_CLAIM) {
+            return phases.stream().flatMap(phase -> best(copies, rid, phase, nowNanos).stream()).findFirst();
+        }
+        int index = last != null && last.index < phases.size() * copies.size() ? last.index : 0;
+        int first = index % copies.size();
+        var window = copies.subList(first, Math.min(copies.size(), first + COPIES_PER_CLAIM));
+        var best = best(window, rid, phases.get(index / copies.size()), nowNanos);
+        positions.put(rid, new Position(best.isPresent() ? index : index + window.size(), best.isPresent()));
+        return best;
+    }
+
+    private Optional<Candidate> best(List<Copy> copies, long rid, Phase phase, long nowNanos) {
         if (phase == Phase.BLOCK_BY_BLOCK && jobs.keySet().stream().anyMatch(works::test)) {
             return Optional.empty();
         }
         var comparedExtents = new AtomicInteger();
-        return ready(queue(), nowNanos).flatMap(copy -> candidate(copy, rid, phase).stream())
-                .filter(one -> ready(one.targets, nowNanos).count() == one.targets.size()).limit(CANDIDATES_MAX)
+        return ready(copies, nowNanos).flatMap(copy -> candidate(copy, rid, phase).stream())
+                .filter(one -> one.targets.equals(List.of(one.copy)) || ready(one.targets, nowNanos).count() == one.targets.size())
+                .limit(CANDIDATES_MAX)
                 .takeWhile(one -> comparedExtents.getAndAdd(one.blocks.size()) < JOB_EXTENTS_MAX)
                 .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
                         .thenComparingInt(Candidate::distance));
@@ -290,16 +333,19 @@ final class CopyDesk {
     /// The copies that miss blocks, by the number of sources for their first ones. Equals are mixed, so that jobs go to many devices.
     private List<Copy> queue() {
         var map = maps.map();
-        if (queueAgeTicks >= map.missing().size() / COPIES_PER_TICK) {
+        int count = map.missing().size();
+        if (queueVersion != map.version() && (count <= COPIES_PER_CLAIM || queueAgeTicks >= Math.max(1, count / COPIES_PER_TICK))) {
             var ranks = new TreeMap<Long, List<Copy>>();
-            map.missing().forEach((copy, missing) -> {
-                var first = missing.within(0, Long.MAX_VALUE, 1).getFirst();
-                long sources = completeSources(copy.space(), first);
+            map.missing().keySet().stream().filter(map::isIn).forEach(copy -> {
+                long sources = completeSources(copy.space(), map.missing(copy).within(0, Long.MAX_VALUE, 1).getFirst());
                 ranks.computeIfAbsent(2 * sources + (copy.space() == Role.METADATA ? 0 : 1), _ -> new ArrayList<>()).add(copy);
             });
             ranks.values().forEach(equals -> Collections.shuffle(equals, new Random(map.version())));
             queue = ranks.values().stream().flatMap(List::stream).toList();
             queueAgeTicks = 0;
+            queueVersion = map.version();
+            // The most urgent copies come first again. A mount that is still searching goes on, or it might never reach the last ones.
+            positions.values().removeIf(Position::found);
         }
         return queue;
     }
@@ -309,6 +355,7 @@ final class CopyDesk {
     }
 
     private Optional<Candidate> candidate(Copy copy, long rid, Phase phase) {
+        visitedCopies++;
         var trouble = troubles.get(copy);
         boolean goesOn = trouble != null && trouble.nextBlock < maps.map().missing().get(copy).end();
         return goesOn ? candidate(copy, rid, phase, trouble.nextBlock).or(() -> candidate(copy, rid, phase, 0))
@@ -355,16 +402,19 @@ final class CopyDesk {
         return extents.stream().flatMap(blocks -> share.within(blocks.start(), blocks.end(), JOB_EXTENTS_MAX).stream()).toList();
     }
 
-    /// Of the missing blocks, as many as make a job: they are not free, and some source has them. A share is left to its mount,
-    /// which knows the blocks that it has never written.
+    /// Of the missing blocks, as many as make a job: they are not free, and some source has them. A worker's share is left to that
+    /// mount, which knows the blocks that it has never written.
     private List<Extent> obtainable(long rid, List<Copy> targets, List<Copy> sources, List<Extent> all, int distance, Phase phase) {
         var target = targets.getFirst();
         var space = target.space();
         var missing = distance < 0 ? inShare(rid, space, all) : all;
+        if (missing.isEmpty()) {
+            return List.of();
+        }
         long blocksLeft = Math.max(1, Math.min(JOB_BYTES_MAX, bytesPerSecond()) / target.bytes(targets.size()));
         var blocks = new ArrayList<Extent>();
         var passed = new ArrayList<>(freePools(space));
-        state.mounts().keySet().stream().filter(other -> other != rid && works.test(other)).forEach(one -> passed.add(share(one, space)));
+        workerRids.stream().filter(other -> other != rid).forEach(one -> passed.add(share(one, space)));
         for (int i = 0; i < missing.size() && blocksLeft > 0 && blocks.size() < JOB_EXTENTS_MAX; i++) {
             for (var held : errors.readable(target, sources, missing.get(i), phase).toList()) {
                 for (long at = held.start(); at < held.end() && blocksLeft > 0 && blocks.size() < JOB_EXTENTS_MAX; ) {
@@ -402,7 +452,7 @@ final class CopyDesk {
         if (sources.stream().anyMatch(source -> maps.map().device(source.device()).getNodeId().equals(node))) {
             return 1;
         }
-        return state.mounts().values().stream().anyMatch(mount -> mount.nodeId.equals(owner) && works.test(mount.rid)) ? -1 : 2;
+        return workerRids.stream().anyMatch(rid -> state.mounts().get(rid).nodeId.equals(owner)) ? -1 : 2;
     }
 
     private void give(long rid, Candidate best, long nowNanos) {

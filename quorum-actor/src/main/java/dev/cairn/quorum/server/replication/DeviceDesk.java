@@ -22,11 +22,13 @@ import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.map.Removal;
 import dev.cairn.replication.map.VerificationState;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
@@ -55,6 +57,9 @@ public final class DeviceDesk {
     private static final class Watch {
         long gateVersion;
         boolean busy;
+        boolean prompt;
+        /// Until then the device counts as needed. Finding that out visits all chunks, and every waiting mount asks.
+        long neededUntilTick;
         long heldUntilTick;
         long holdTicks;
         long generationAtTick;
@@ -143,10 +148,16 @@ public final class DeviceDesk {
 
     /// A mount has waited too long for these. A device that has the only copy of something stays in, because all would wait for it then.
     /// So does a busy one: its writers have to slow down, or their data would lack a copy.
-    public void slow(DecisionDraft draft, List<Integer> numbers) {
-        for (var device : ownedAndIn()) {
-            if (numbers.contains(device.getNr()) && !watch(device).busy && !maps.map().isNeeded(device.getNr())) {
-                var watch = watch(device);
+    /// A client that waits for a prompt device has only its own link to blame.
+    public void slow(DecisionDraft draft, List<Integer> numbers, boolean ofClient) {
+        for (var device : numbers.isEmpty() ? List.<VolumeDevice>of() : ownedAndIn()) {
+            var watch = watch(device);
+            if (!numbers.contains(device.getNr()) || watch.busy || (ofClient && watch.prompt) || ticks < watch.neededUntilTick) {
+                continue;
+            }
+            if (maps.map().isNeeded(device.getNr())) {
+                watch.neededUntilTick = ticks + maps.map().chunkCount() / PlacementDesk.CHUNKS_PER_TICK;
+            } else {
                 boolean again = watch.holdTicks > 0 && ticks - watch.heldUntilTick < HOLD_MAX.dividedBy(tick);
                 watch.holdTicks = again ? Math.min(2 * watch.holdTicks, HOLD_MAX.dividedBy(tick)) : HOLD_MIN.dividedBy(tick);
                 watch.heldUntilTick = ticks + watch.holdTicks;
@@ -183,26 +194,37 @@ public final class DeviceDesk {
             nodes.misses(report.getNodeId(), report.getUnreachedList());
         }
         var wanted = GatesWanted.newBuilder();
+        var admitted = new ArrayList<Integer>();
+        var generations = new TreeMap<Integer, Long>();
         for (var heard : report.getDevicesList()) {
             known(heard.getDevice()).ifPresent(device -> {
-                if (heard.getDevice().getOpening() != device.getOpening() && !admits(draft, device, heard, wanted)) {
-                    return;
+                if (heard.getDevice().getOpening() == device.getOpening() || admits(draft, device, heard, wanted)) {
+                    follow(draft, device, heard, generations);
+                    reserveJournalArea(draft, maps.map().device(device.getNr()), heard.getDevice());
+                    admitted.add(device.getNr());
                 }
-                follow(draft, device, heard);
-                reserveJournalArea(draft, maps.map().device(device.getNr()), heard.getDevice());
-                var now = maps.map().device(device.getNr());
-                var watch = watch(now);
-                boolean stores = Availability.isIn(now) && watch.generationWrites != writes
-                        && ticks - watch.generationAtTick >= GENERATION_EVERY.dividedBy(tick);
-                if (stores && watch.askedWrites == watch.generationWrites) {
-                    watch.askedWrites = writes;
-                }
-                wanted.addGatesBuilder().setUuid(now.getUuid()).setNr(now.getNr()).setVersion(Math.max(gateVersion, now.getSinceVersion()))
-                        .setStoreGeneration(stores).setStamp(JournalPoints.stamp(state, now)).setFormat(state.format())
-                        .setFarLabelByte(JournalArea.farLabelByte(now));
             });
         }
+        if (!generations.isEmpty()) {
+            var change = ChunkMapDelta.newBuilder();
+            generations.forEach((nr, generation) -> change.addDevices(
+                    maps.map().device(nr).toBuilder().setGeneration(generation).setUseCount(maps.map().device(nr).getUseCount() + 1)));
+            maps.change(draft, change);
+        }
+        admitted.forEach(nr -> addGate(wanted, maps.map().device(nr)));
         return wanted.build();
+    }
+
+    private void addGate(GatesWanted.Builder wanted, VolumeDevice device) {
+        var watch = watch(device);
+        boolean stores = Availability.isIn(device) && watch.generationWrites != writes
+                && ticks - watch.generationAtTick >= GENERATION_EVERY.dividedBy(tick);
+        if (stores && watch.askedWrites == watch.generationWrites) {
+            watch.askedWrites = writes;
+        }
+        wanted.addGatesBuilder().setUuid(device.getUuid()).setNr(device.getNr()).setVersion(Math.max(gateVersion, device.getSinceVersion()))
+                .setStoreGeneration(stores).setStamp(JournalPoints.stamp(state, device)).setFormat(state.format())
+                .setFarLabelByte(JournalArea.farLabelByte(device));
     }
 
     private boolean admits(DecisionDraft draft, VolumeDevice device, DevicesHeard.Device heard, GatesWanted.Builder wanted) {
@@ -257,12 +279,14 @@ public final class DeviceDesk {
                         && mount.nodeIncarnation == device.getNodeIncarnation() && works.test(mount.rid))));
     }
 
-    private void follow(DecisionDraft draft, VolumeDevice device, DevicesHeard.Device heard) {
+    /// @param generations gets the device's new one, so that all disks of a report share one version of the map
+    private void follow(DecisionDraft draft, VolumeDevice device, DevicesHeard.Device heard, Map<Integer, Long> generations) {
         var reported = heard.getDevice();
         var watch = watch(device);
         hasHeardADisk = true;
         nodes.heardDisk(device.getNr(), reported.getNodeId());
         watch.busy = heard.getBusy();
+        watch.prompt = heard.getPrompt();
         if (reported.getOpening() != device.getOpening()) {
             watch.gateVersion = 0;
             openedAnew(draft, device, heard);
@@ -287,8 +311,7 @@ public final class DeviceDesk {
         } else if (reported.getGeneration() > device.getGeneration()) {
             watch.generationAtTick = ticks;
             watch.generationWrites = watch.askedWrites;
-            maps.change(draft, ChunkMapDelta.newBuilder().addDevices(
-                    device.toBuilder().setGeneration(reported.getGeneration()).setUseCount(device.getUseCount() + 1)));
+            generations.put(device.getNr(), reported.getGeneration());
         }
     }
 

@@ -4,7 +4,6 @@ import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ServerEvent;
-import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.WriteReport;
 import dev.cairn.quorum.server.decision.DecisionDraft;
@@ -91,11 +90,7 @@ public final class MapDesk {
         }
         delta.getClearedList().forEach(cleared -> shrunkIn.put(Copy.of(cleared.getCopy()), version));
         draft.emit(ServerEvent.newBuilder().setChunkMapChanged(delta));
-        for (long rid : state.mounts().keySet()) {
-            if (lives.test(rid)) {
-                draft.send(rid, ServerMessage.newBuilder().setMapDelta(delta));
-            }
-        }
+        draft.mapPublisher.changed(delta, lives);
     }
 
     // ---- what mounts say
@@ -212,11 +207,17 @@ public final class MapDesk {
 
     /// A mount that is given up counts until it is gone, because it may write until then.
     long settledVersion() {
-        return state.mounts().keySet().stream().mapToLong(rid -> settled.getOrDefault(rid, 0L)).min().orElse(map().version());
+        return state.mounts().keySet().stream().mapToLong(this::settledBy).min().orElse(map().version());
+    }
+
+    /// A write does not depend on generations, so a mount need not have heard of those.
+    private long settledBy(long rid) {
+        long version = settled.getOrDefault(rid, 0L);
+        return version >= state.mapChanges.significantVersion() ? map().version() : version;
     }
 
     public boolean hasSettled(long rid, long version) {
-        return settled.getOrDefault(rid, 0L) >= version;
+        return settledBy(rid) >= version;
     }
 
     /// A mount that has just registered has made no call yet.
@@ -226,7 +227,7 @@ public final class MapDesk {
 
     /// The mounts that keep the current version from being settled.
     Set<Long> lagging() {
-        return state.mounts().keySet().stream().filter(rid -> settled.getOrDefault(rid, 0L) < map().version())
+        return state.mounts().keySet().stream().filter(rid -> settledBy(rid) < map().version())
                 .collect(Collectors.toCollection(HashSet::new));
     }
 

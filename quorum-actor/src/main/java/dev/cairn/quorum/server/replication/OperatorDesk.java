@@ -68,6 +68,10 @@ public final class OperatorDesk {
 
     /// The caller makes sure that all mounts know format 5 before it passes on an order for parity, which raises the format.
     public void manage(DecisionDraft draft, ServerRequest request, ManageCopies order) {
+        if (order.hasPoll()) {
+            draft.reply(request, ServerReply.newBuilder().setCopiesReport(protection.poll(order.getPoll(), order.getWantsUsage())));
+            return;
+        }
         try {
             boolean changes = order.getAddCount() > 0 || order.getRemoveCount() > 0 || order.hasPolicy() || order.getReplacedCount() > 0
                     || order.getScrubbedCount() > 0 || order.getCancelCount() > 0 || order.getDryRun();

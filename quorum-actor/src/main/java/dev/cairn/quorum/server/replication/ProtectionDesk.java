@@ -1,9 +1,12 @@
 package dev.cairn.quorum.server.replication;
 
 import dev.cairn.allocator.ExtentSet;
+import dev.cairn.proto.CopiesPoll;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.Verification;
+import dev.cairn.quorum.history.JournalPoints;
 import dev.cairn.quorum.server.decision.ServerSettings;
+import dev.cairn.quorum.state.RecentMapChanges;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
@@ -27,6 +30,9 @@ import java.util.function.Predicate;
 /// and then, or when a device has changed.
 final class ProtectionDesk {
     private static final Duration RATE_OVER = Duration.ofSeconds(20);
+    private static final Duration USAGE_AGE_MAX = Duration.ofMinutes(1);
+    /// A smaller volume counts its usage more often: so many chunks and free extents for each tick.
+    private static final int USAGE_ENTRIES_PER_TICK = 200;
 
     private final ServerState state;
     private final CopyDesk copies;
@@ -48,6 +54,14 @@ final class ProtectionDesk {
     private long countedAtCopiedBytes;
     private long restTicks;
     private long ticksSinceCount;
+    private long countedChunks;
+    private long comparedVersion;
+    private final RevisedReport polled = new RevisedReport();
+    private final RevisedReport polledWithJournal = new RevisedReport();
+    /// The map's version in the report that polls get until the next tick.
+    private long polledVersion = -1;
+    private CopiesReport usage = CopiesReport.getDefaultInstance();
+    private long usageTicksLeft;
 
     ProtectionDesk(ServerState state, CopyDesk copies, PlacementDesk placement, VerificationDesk verification, ServerSettings settings,
             LongSupplier unixSeconds) {
@@ -81,6 +95,8 @@ final class ProtectionDesk {
     void tick() {
         var map = state.chunks();
         ticksSinceCount++;
+        usageTicksLeft--;
+        polledVersion = -1;
         if (map.missing().keySet().stream().noneMatch(map::isIn)) {
             samples.clear();
             copiedBeforeBytes = copies.copiedBytes();
@@ -94,19 +110,64 @@ final class ProtectionDesk {
                 map.devices().stream().anyMatch(device -> VerificationState.of(device).isRunning()));
     }
 
+    long countedChunks() {
+        return countedChunks;
+    }
+
+    /// Answers a node's regular question. All nodes share the work for that.
+    CopiesReport poll(CopiesPoll poll, boolean withUsage) {
+        // A volume that has never changed its map gets no ticks, and has only two chunks.
+        if (state.chunks().version() == 0) {
+            return report(withUsage).setJournal(JournalPoints.summary(state).clearDevices().clearEpochs()).build();
+        }
+        if (withUsage) {
+            return recentUsage();
+        }
+        if (poll.getWantsJournal()) {
+            var report = report(false).setJournal(JournalPoints.summary(state).clearDevices().clearEpochs());
+            report.getDevicesBuilderList().forEach(CopiesReport.Device.Builder::clearUsedBytes);
+            polledWithJournal.update(report, state.term());
+            return polledWithJournal.since(poll.getKnownRevision());
+        }
+        if (polledVersion < state.mapChanges.structuralVersion()) {
+            var report = report(false);
+            report.getDevicesBuilderList()
+                    .forEach(found -> found.clearUsedBytes().setDevice(RecentMapChanges.withoutGeneration(found.getDevice())));
+            polled.update(report, state.term());
+            polledVersion = state.chunks().version();
+        }
+        return polled.since(poll.getKnownRevision());
+    }
+
+    /// It has only each device's number and used bytes.
+    private CopiesReport recentUsage() {
+        if (usageTicksLeft <= 0 || usage.getDevicesCount() != state.chunks().devices().size()) {
+            var next = CopiesReport.newBuilder();
+            report(true).getDevicesList().forEach(found ->
+                    next.addDevicesBuilder().setUsedBytes(found.getUsedBytes()).getDeviceBuilder().setNr(found.getDevice().getNr()));
+            usage = next.build();
+            usageTicksLeft = Math.min(USAGE_AGE_MAX.dividedBy(tick),
+                    (state.chunks().chunkCount() + state.pools().dataFree().extents()) / USAGE_ENTRIES_PER_TICK);
+        }
+        return usage;
+    }
+
     CopiesReport.Builder report(boolean withUsage) {
         var map = state.chunks();
         var situation = placement.situation();
         // Without a change of the map only the blocks in use change, and those matter only where a copy is behind or out.
-        boolean same = map.version() == countedVersion && map.missing().isEmpty() && !counted.getDevices(0).hasUsedBytes()
-                && map.hasOwnedDevices() && map.devices().stream().noneMatch(Availability::isOut);
+        boolean same = state.mapChanges.significantVersion() <= countedVersion && map.missing().isEmpty()
+                && !counted.getDevices(0).hasUsedBytes() && map.hasOwnedDevices() && map.devices().stream().noneMatch(Availability::isOut);
         boolean due = !same && ticksSinceCount >= restTicks;
         // A copy that begins to miss blocks lowers what the volume survives, which must not wait for the next count.
-        boolean weakened = counted.getUnderprotectedBytes() == 0 && !countedMissing.containsAll(map.missing().keySet());
+        boolean weakened = counted.getUnderprotectedBytes() == 0 && comparedVersion < state.mapChanges.structuralVersion()
+                && !countedMissing.containsAll(map.missing().keySet());
+        comparedVersion = map.version();
         if (withUsage || due || weakened || !situation.equals(countedFor)) {
             var spread = new Spread(map.devices(), map.policy(), unixSeconds.getAsLong());
             counted = Protection.report(map, state.pools(), spread, missingSums, withUsage).build();
             estimator.expectVerification(verificationBacklog(), map.hasParity());
+            countedChunks += map.chunkCount();
             countedFor = situation;
             countedMissing = Set.copyOf(map.missing().keySet());
             countedVersion = map.version();

@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.server.decision.BackgroundWorkers;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.replication.map.Availability;
@@ -11,9 +12,11 @@ import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.DeviceTransitions;
 import dev.cairn.replication.map.VerificationState;
 import dev.cairn.replication.planner.DropRule;
+import dev.cairn.replication.planner.RebuildTargets;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -73,6 +76,11 @@ final class VerificationDesk {
 
     /// To be called for a chunk whose leaving copies go. What they have not waited for is verified afterwards.
     void dropping(DecisionDraft draft, Chunk chunk) {
+        // A rebuilt copy has the bytes of its source, so its own pass also shows that source's rot. The sources lie on nearly all disks.
+        if (RebuildTargets.areFew(maps.map(), 1) && chunk.staying().stream().map(copy -> maps.map().device(copy.device()))
+                .anyMatch(VerificationState::isRebuildTarget)) {
+            return;
+        }
         chunk.staying().stream().map(copy -> maps.map().device(copy.device()))
                 .filter(Availability::isIn)
                 .filter(device -> VerificationState.of(device) != VerificationState.VERIFIED && !VerificationState.of(device).suspectsAll())
@@ -92,6 +100,8 @@ final class VerificationDesk {
                 .forEach(device -> awaiting.add(device.getNr()));
         // Repair comes first, and a pass beside it would make the disks seek.
         boolean mayBegin = !awaiting.isEmpty() && !copies.hasWork();
+        var nodes = new BackgroundWorkers(state, works.and(rid -> able.getOrDefault(rid, true))).all().stream()
+                .map(rid -> state.mounts().get(rid).nodeId).toList();
         var change = ChunkMapDelta.newBuilder();
         for (var device : map.devices()) {
             boolean asked = VerificationState.of(device).isRunning();
@@ -102,7 +112,7 @@ final class VerificationDesk {
                     change.addDevices(DeviceTransitions.resetVerification(device));
                 }
             } else if (Availability.isIn(device) && (asked || (mayBegin && copies.hasFilled(device.getNr())))) {
-                verifier(device).filter(node -> !node.equals(device.getVerifier())).ifPresent(node -> change.addDevices(
+                verifier(device, nodes).filter(node -> !node.equals(device.getVerifier())).ifPresent(node -> change.addDevices(
                         DeviceTransitions.assignPass(device, node, maps.nextVersion())));
             }
         }
@@ -162,9 +172,8 @@ final class VerificationDesk {
     }
 
     /// The device's own node if that can, or else the one that has begun.
-    private Optional<String> verifier(VolumeDevice device) {
-        return state.writers().values().stream().filter(mount -> works.test(mount.rid) && able.getOrDefault(mount.rid, true))
-                .map(mount -> mount.nodeId).max(Comparator.<String, Boolean>comparing(device.getNodeId()::equals)
-                        .thenComparing(device.getVerifier()::equals).thenComparing(Comparator.naturalOrder()));
+    private static Optional<String> verifier(VolumeDevice device, List<String> nodes) {
+        return nodes.stream().max(Comparator.<String, Boolean>comparing(device.getNodeId()::equals)
+                .thenComparing(device.getVerifier()::equals).thenComparing(Comparator.naturalOrder()));
     }
 }

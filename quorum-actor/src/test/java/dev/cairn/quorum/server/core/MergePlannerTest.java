@@ -12,6 +12,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.server.core.MergePlanner.Zeal;
+import dev.cairn.quorum.server.decision.BackgroundWorkers;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
@@ -109,7 +110,7 @@ class MergePlannerTest {
                 .setMetadataAvail(ByteString.copyFrom(avail.encode())).setMetadataFreed(none).setDataFree(none).build());
         var draft = new DecisionDraft(state);
         draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(7).setNodeId("a")));
-        var desk = new MergeDesk(state, null, null);
+        var desk = new MergeDesk(state, null, null, new BackgroundWorkers(state, _ -> true));
         desk.heardCommit(1);
         desk.offer(draft, 7, Duration.ofSeconds(5).toNanos());
         assertThat(draft.take().sends()).isEmpty();

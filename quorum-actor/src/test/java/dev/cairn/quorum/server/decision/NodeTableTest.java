@@ -1,5 +1,9 @@
 package dev.cairn.quorum.server.decision;
 
+import static dev.cairn.quorum.server.replication.PlacedVolume.GIB;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.SlotNode;
 import dev.cairn.proto.SlotsHeard;
@@ -9,9 +13,6 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-
-import static dev.cairn.quorum.server.replication.PlacedVolume.GIB;
-import static org.assertj.core.api.Assertions.assertThat;
 
 /// Machines a, b and c have a disk each, and w is a witness with the lowest slot.
 class NodeTableTest {
@@ -67,7 +68,7 @@ class NodeTableTest {
 
     @Test
     void theMachineWhoseDiskHasGoneOutAlreadyIsExpelled() {
-        volume.devices.slow(volume.draft, List.of(diskOfB));
+        volume.devices.slow(volume.draft, List.of(diskOfB), false);
         live(ALL, "bc");
         assertThat(out()).containsExactly("b");
     }
@@ -77,6 +78,16 @@ class NodeTableTest {
         live("wbc", "ba");
         volume.returns(0);
         assertThat(out()).containsExactly("a");
+    }
+
+    @Test
+    void aClientOnASlowLinkPutsNoPromptDiskOut() {
+        for (boolean prompt : List.of(true, false)) {
+            volume.devices.heard(volume.draft, DevicesHeard.newBuilder()
+                    .addDevices(DevicesHeard.Device.newBuilder().setDevice(volume.map.device(diskOfB)).setPrompt(prompt)).build());
+            volume.devices.slow(volume.draft, List.of(diskOfB), true);
+            assertThat(out()).hasSize(prompt ? 0 : 1);
+        }
     }
 
     @Test

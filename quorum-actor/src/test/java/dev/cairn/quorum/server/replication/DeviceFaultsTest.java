@@ -47,7 +47,7 @@ class DeviceFaultsTest {
             List.copyOf(volume.map.devices()).forEach(device -> volume.returns(device.getNr()));
             switch (i % every.dividedBy(tick) == 0 ? fault : Fault.NONE) {
                 case REFUSES_WRITES -> volume.devices.refusedWrite(volume.draft, SICK, "No space left on device");
-                case STALLS -> volume.devices.slow(volume.draft, List.of(SICK));
+                case STALLS -> volume.devices.slow(volume.draft, List.of(SICK), false);
                 case FAILS_FLUSHES -> {
                     report(sick().toBuilder(), "flush: Input/output error");
                     report(sick().toBuilder().setOpening(sick().getOpening() + 1), "");
@@ -112,10 +112,10 @@ class DeviceFaultsTest {
         cluster(0.3, "b", "c");
         volume.devices.heard(volume.draft, DevicesHeard.newBuilder()
                 .addDevices(DevicesHeard.Device.newBuilder().setDevice(sick()).setBusy(true)).build());
-        volume.devices.slow(volume.draft, List.of(SICK));
+        volume.devices.slow(volume.draft, List.of(SICK), false);
         assertThat(sick().getOut()).isFalse();
         volume.returns(SICK);
-        volume.devices.slow(volume.draft, List.of(SICK));
+        volume.devices.slow(volume.draft, List.of(SICK), false);
         assertThat(sick().getOut()).isTrue();
     }
 
