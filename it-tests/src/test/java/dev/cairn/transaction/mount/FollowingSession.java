@@ -68,7 +68,10 @@ public final class FollowingSession {
     public boolean heard(ServerMessage message) {
         boolean accepted = session.accepts(message.getTerm());
         if (accepted) {
-            run(() -> follower.heard(message));
+            run(() -> {
+                follower.heard(message);
+                follower.catchUp();
+            });
         }
         return accepted;
     }
