@@ -58,6 +58,7 @@ public final class ProductionSite extends OwnedNodes {
     private final Path mailbox = scratch().file("mailbox", 0);
     private final Path agentLog = scratch().file("agent.log", 0);
     private final MovedClock clock;
+    private final SiteClients clients = new SiteClients(this);
     private List<Long> agedFiles;
     private List<Long> documents;
     /// Each is null while it does not run.
@@ -81,6 +82,7 @@ public final class ProductionSite extends OwnedNodes {
         try {
             site.makeVolume();
             site.age(fullPercent);
+            site.clients.start();
             site.goLive();
             return site;
         } catch (IOException | RuntimeException | Error e) {
@@ -281,6 +283,8 @@ public final class ProductionSite extends OwnedNodes {
 
     /// Ends the light program, kills the agent and the machines, and deletes their disks and state directories.
     public void destroy() throws IOException {
+        clients.assertNoError();
+        clients.stop();
         stopProgram();
         stopAgent();
         while (!machines.isEmpty()) {
@@ -321,6 +325,7 @@ public final class ProductionSite extends OwnedNodes {
     }
 
     private void assertRunning() throws IOException {
+        clients.assertNoError();
         if (program != null) {
             program.assertNoError();
         }
@@ -360,7 +365,9 @@ public final class ProductionSite extends OwnedNodes {
         try {
             System.out.printf("The agent's log:%n%s%nThe notifications:%n%s", Files.readString(agentLog), notifications());
             stopProgram();
+            clients.assertNoError();
         } finally {
+            clients.stop();
             super.close();
         }
     }
