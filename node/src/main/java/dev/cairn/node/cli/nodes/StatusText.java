@@ -151,7 +151,8 @@ final class StatusText {
         addSome("device", cluster.getCopies().getDevicesList().stream().filter(device -> faulty.contains(device.getNr()))
                 .map(StatusText::device).toList());
         var clients = tally(rows.stream().filter(row -> !row.getMember()).map(ClusterMachine::getState));
-        add("clients", (clients.isEmpty() ? "none" : clients) + "; " + count(cluster.getClientsCount(), "read-only key"));
+        add("clients", (clients.isEmpty() ? "none" : clients)
+                + (cluster.getClientsCount() == 0 ? "" : "; " + count(cluster.getClientsCount(), "read-only key")));
     }
 
     private static String tally(Stream<String> words) {

@@ -59,6 +59,10 @@ final class TopCommand extends StateCommand.Printing {
         if (stateOption == null && running.size() == 1) {
             stateOption = running.getFirst().dir();
         }
+        var version = node().status().report().getVersion();
+        if (version.matches("0\\.[0-8]\\..*")) {
+            throw new CommandFailure("this machine's node runs Cairn " + version + ", which counts no calls; restart it with this version");
+        }
         // The first question makes the mounts count.
         ask();
         if (json) {
@@ -74,10 +78,13 @@ final class TopCommand extends StateCommand.Printing {
     }
 
     /// The node is looked up each time, because a restart may change its port.
+    private NodeClient node() throws IOException {
+        return new NodeClient(Optional.of(state()).filter(StateDirectory::exists).flatMap(StateDirectory::running).orElseThrow(() ->
+                new CommandFailure("no node runs in " + state().dir() + "; name a mount point, or see 'cairn status'")));
+    }
+
     private ActivityReport ask() throws IOException {
-        var node = Optional.of(state()).filter(StateDirectory::exists).flatMap(StateDirectory::running).orElseThrow(() ->
-                new CommandFailure("no node runs in " + state().dir() + "; name a mount point, or see 'cairn status'"));
-        return new NodeClient(node).order("/top?interval=" + intervalSeconds * 1000, ANSWER_WITHIN, ActivityReport.newBuilder()).build();
+        return node().order("/top?interval=" + intervalSeconds * 1000, ANSWER_WITHIN, ActivityReport.newBuilder()).build();
     }
 
     private ActivityReport measure() throws IOException, InterruptedException {
