@@ -5,12 +5,14 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.fuse.wire.OlderKernel;
 import dev.cairn.linux.Libc;
+import java.net.URISyntaxException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -22,12 +24,24 @@ class OldKernelTest {
     private static final Duration LIMIT = Duration.ofMinutes(11);
     private static final String SEEN = "seen: ";
 
-    @Test
-    void the_real_kernel_frees_deleted_files_and_behaves_as_the_setting_does(@TempDir Path directory) {
+    @BeforeAll
+    static void assumeGuest() {
         assumeTrue(Libc.effectiveUid() == 0 && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
         assumeTrue(System.getProperty("os.arch").equals("amd64"), "user-mode-linux exists only for x86");
         DebianTool.assumeThere("linux.uml", "user-mode-linux");
         DebianTool.assumeThere("kmod", "kmod");
+    }
+
+    /// Not every test machine's own kernel has autofs.
+    @Test
+    void an_automounter_mounts_a_client_before_its_cluster_is_up() throws URISyntaxException {
+        var script = Path.of(OldKernelTest.class.getResource("automount.py").toURI());
+        TestVolume.program(LIMIT, "bash", "old-kernel.sh", "env", "JAVA_HOME=" + System.getProperty("java.home"), "python3", script,
+                TestVolume.launcher()).orFail();
+    }
+
+    @Test
+    void the_real_kernel_frees_deleted_files_and_behaves_as_the_setting_does(@TempDir Path directory) {
         String release = TestVolume.shell("linux.uml --version | grep -o '^[0-9]*\\.[0-9]*'").out().strip();
         String cases = "kernel_features,own_renames," + (LONG ? String.join(",", CoherenceTest.cases().toList())
                 : "emptied_volume,stale_names,deleted_while_used,growing_mappings,direct_writes_beside_mappings,appends_read_back,"
