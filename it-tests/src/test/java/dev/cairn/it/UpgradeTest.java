@@ -93,6 +93,11 @@ class UpgradeTest {
     }
 
     @Test
+    void a_client_key_of_version_0_8_reads_and_a_revoked_one_does_not() throws IOException {
+        play("stored_keys", "0.8-keys");
+    }
+
+    @Test
     void the_journal_on_the_disks_of_version_0_4_brings_its_cluster_back() throws IOException {
         play("stored_disks", "0.4-copies");
     }
