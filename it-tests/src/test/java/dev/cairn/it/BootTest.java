@@ -44,6 +44,11 @@ class BootTest {
     }
 
     @Test
+    void sandboxed_services_gain_no_rights_by_a_crash() throws IOException {
+        run("sandboxed-units.sh");
+    }
+
+    @Test
     void the_mail_about_a_failed_start_is_delivered() throws IOException {
         run("failed-start.sh");
     }
