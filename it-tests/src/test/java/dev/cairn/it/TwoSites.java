@@ -65,6 +65,16 @@ final class TwoSites implements AutoCloseable {
         volumes.forEach(mounts -> mounts.volume.grantsSnapshotLeases = false);
     }
 
+    TwoMounts targetMounts() {
+        return volumes.get(1);
+    }
+
+    /// What programs have read at both sites. The kernel's cache hides a second reading of a file that was not written.
+    long readBytes() {
+        return volumes.stream().mapToLong(mounts -> (long) mounts.a.meters.get("cairn_fuse_read_bytes").meter().measure().iterator().next()
+                .getValue()).sum();
+    }
+
     MountClient sourceClient() {
         return volumes.getFirst().a.client;
     }

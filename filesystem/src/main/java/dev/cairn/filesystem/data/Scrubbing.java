@@ -30,6 +30,9 @@ import java.util.stream.Stream;
 
 /// The operations of a scrub. None of them changes a file's contents, version or times.
 public final class Scrubbing {
+    /// With a node's name, the hidden xattr of the root that has the node's `ScrubFindings`.
+    public static final String FINDINGS_XATTR_PREFIX = "cairn.hide.findings.";
+
     /// The CRC32C of every page that ends with its own CRC32C.
     private static final int CRC_RESIDUE = 0x48674bc7;
 

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.feed.Listing;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.Damage;
@@ -18,15 +19,19 @@ import org.jspecify.annotations.NullMarked;
 /// Keeps each node's findings in a hidden attribute of the volume's root, so that they outlive the node's state directory.
 @NullMarked
 record RecordedFindings(ScrubView mount) {
-    private static final String PREFIX = "cairn.hide.findings.";
+    private static final String PREFIX = Scrubbing.FINDINGS_XATTR_PREFIX;
     /// So many fit into an attribute.
-    private static final int BLOCKS_MAX = 2500;
+    private static final int BLOCKS_MAX = 2200;
+    private static final int FILES_MAX = 1000;
 
     static ScrubFindings of(ScrubReport report) {
         var left = report.getDamageList().stream().filter(one -> one.getRepairedFrom().isEmpty()).toList();
         var blocks = left.stream().filter(one -> one.getKind() == Damage.Kind.DATA_BLOCK)
                 .map(one -> ScrubFindings.Block.newBuilder().setIno(one.getIno()).setOffset(one.getOffset()).build()).distinct().toList();
-        return ScrubFindings.newBuilder().addAllBlocks(blocks.subList(0, Math.min(blocks.size(), BLOCKS_MAX)))
+        var files = left.stream().filter(one -> one.getSnapshot() == 0 && one.getKind() != Damage.Kind.METADATA)
+                .map(one -> ScrubFindings.File.newBuilder().setIno(one.getIno()).setDataVersion(one.getDataVersion()).build())
+                .distinct().limit(FILES_MAX).toList();
+        return ScrubFindings.newBuilder().addAllLiveFiles(files).addAllBlocks(blocks.subList(0, Math.min(blocks.size(), BLOCKS_MAX)))
                 .setOtherPlaces(left.stream().filter(one -> one.getKind() != Damage.Kind.DATA_BLOCK).count() + report.getDamageUnlisted()
                         + report.getDamageInherited() + Math.max(0, blocks.size() - BLOCKS_MAX)).build();
     }

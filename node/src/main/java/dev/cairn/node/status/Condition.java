@@ -61,7 +61,8 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         COMMIT_FAILED(Severity.CRITICAL, "changes are not becoming durable: look at the log for the device or server error"),
         /// A reader or a scrub has found damage that remains.
         DATA_DAMAGED(Severity.CRITICAL, "if a device is out, bring it back first: it may have a good copy. Otherwise "
-                + "'cairn scrub status DIR' lists the files: restore or delete them, check the disk, and run 'cairn scrub start DIR'"),
+                + "'cairn scrub status DIR' lists the files: restore or delete them, check the disk, and run 'cairn scrub start DIR'. "
+                + "Leave a mirror's files to its next pull, which fetches them again"),
         /// A bad metadata block has cost files.
         METADATA_DAMAGED(Severity.CRITICAL, "all other files work; check the disk, then run 'cairn down --state STATE' (on every machine), "
                 + "'cairn check --repair --state STATE' and 'cairn up --state STATE DIR'. A cluster's other machines run "

@@ -174,7 +174,7 @@ class VolumeCommandsTest {
                 sent.add(request.getSetLimits().getTotal().getLimits());
                 yield AdminReply.getDefaultInstance();
             }
-            case STAT_MORE -> AdminReply.newBuilder().setStatMore(StatMoreReply.newBuilder().setProject(5).setMode(040755)).build();
+            case STAT_MORE -> AdminReply.newBuilder().setStatMore(StatMoreReply.newBuilder().setProject(request.getIno() == 5 ? 5 : 0).setMode(040755)).build();
             case INO_PATH -> AdminReply.newBuilder().setInoPath(InoPathReply.newBuilder().setFound(true).setPath(ByteString.copyFromUtf8("a/alpha"))).build();
             default -> totals(request.getGetTotals().getFirst().getKind() == TotalCounts.Kind.PROJECT ? tree : null);
         }, ("quota " + words + " " + dir).split(" ")).out();

@@ -35,18 +35,24 @@ final class ChunkRequester {
         Transfer transfer();
     }
 
-    record Answer(Transfer transfer, long offset, int length, boolean mayBeSame) implements Expected {}
+    /// @param versions not null if an equal chunk belongs into the [EqualRanges]
+    record Answer(Transfer transfer, long offset, int length, boolean mayBeSame, @Nullable String versions) implements Expected {}
 
     record EndOfFile(Transfer transfer, long skippedBytes) implements Expected {}
 
     private final MirrorTarget target;
     private final @Nullable SnapshotInfo former;
+    private final @Nullable EqualRanges equal;
     private final FrameWriter out;
     private final Pipeline<Expected> receiver;
     private final MemorySegment buffer = Arena.ofAuto().allocate(FrameRules.CHUNK_BYTES, Sizes.BLOCK_BYTES);
+    private final boolean isUncached;
     private long announced;
 
-    ChunkRequester(MirrorTarget target, @Nullable SnapshotInfo former, FrameWriter out, Pipeline<Expected> receiver) {
+    ChunkRequester(MirrorTarget target, @Nullable SnapshotInfo former, @Nullable EqualRanges equal, FrameWriter out,
+            Pipeline<Expected> receiver, boolean isUncached) {
+        this.isUncached = isUncached;
+        this.equal = equal;
         this.target = target;
         this.former = former;
         this.out = out;
@@ -68,7 +74,8 @@ final class ChunkRequester {
                         entry.getOrigin() == MirrorEntry.Origin.NEW, file, finished);
                 try (var basis = transfer.isNew ? null : openBasis(tree, TreePaths.text(entry.getBasis()));
                      var staged = resumes && Files.exists(file) ? new FileHandle(file, Libc.O_RDWR) : null) {
-                    announce(new EndOfFile(transfer, request(transfer, plan, staged, basis)));
+                    var versions = equal == null || basis == null ? null : EqualRanges.versions(entry, basis.stat(0));
+                    announce(new EndOfFile(transfer, request(transfer, plan, staged, basis, versions)));
                 }
             }
             if (isLast) {
@@ -84,7 +91,7 @@ final class ChunkRequester {
     private FileHandle openBasis(ConfinedTree live, String path) throws IOException {
         try (var file = live.open(path, HeldFile.REGULAR)) {
             if (former == null || target.volume.live.stat(file.status().ino()).getOfflineBlocks() == 0) {
-                return new FileHandle(file.path(), Libc.O_NOATIME);
+                return new FileHandle(file.path(), isUncached ? FileHandle.UNCACHED : Libc.O_NOATIME);
             }
         }
         try (var saved = target.in(former, ""); var tree = new ConfinedTree(saved.top); var file = tree.open(path, HeldFile.REGULAR)) {
@@ -92,12 +99,14 @@ final class ChunkRequester {
         }
     }
 
-    /// Returns the bytes that were staged already.
-    private long request(Transfer transfer, FrameReader plan, @Nullable FileHandle staged, @Nullable FileHandle basis) throws IOException {
+    /// Returns the bytes that were staged or compared already.
+    private long request(Transfer transfer, FrameReader plan, @Nullable FileHandle staged, @Nullable FileHandle basis,
+            @Nullable String versions) throws IOException {
         long stagedSize = staged == null ? 0 : Files.size(transfer.file);
         var extents = staged == null ? null : new ExtentMap(staged, 0, stagedSize);
         var stale = transfer.file.equals(transfer.finished) ? null : staged;
         long skippedBytes = 0;
+        long equalTo = 0;
         long at = 0;
         for (MirrorFrame.Range range; (range = plan.nextRange()) != null; ) {
             if (range.getHole()) {
@@ -110,10 +119,11 @@ final class ChunkRequester {
             while (at < range.getTo()) {
                 int length = (int) Math.min(FrameRules.CHUNK_BYTES, range.getTo() - at);
                 long present = extents == null ? 0 : extents.dataBytes(at, at + length);
-                if (present == length && stale == null) {
+                equalTo = equal == null || versions == null ? 0 : Math.max(equalTo, equal.endOf(versions, at));
+                if ((present == length && stale == null) || (present == 0 && at + length <= equalTo)) {
                     skippedBytes += length;
                 } else {
-                    ask(transfer, at, length, present == length ? stale : present == 0 ? basis : null);
+                    ask(transfer, at, length, present == length ? stale : present == 0 ? basis : null, present == 0 ? versions : null);
                 }
                 at += length;
             }
@@ -124,11 +134,12 @@ final class ChunkRequester {
         return skippedBytes;
     }
 
-    private void ask(Transfer transfer, long offset, int length, @Nullable FileHandle candidate) throws IOException {
+    private void ask(Transfer transfer, long offset, int length, @Nullable FileHandle candidate, @Nullable String versions)
+            throws IOException {
         var sha256 = candidate == null ? ByteString.EMPTY : hash(candidate, offset, length);
         out.write(MirrorFrame.newBuilder().setRead(MirrorFrame.Read.newBuilder().setPath(TreePaths.bytes(transfer.path))
                 .setOffset(offset).setLength(length).setUnlessSha256(sha256)));
-        announce(new Answer(transfer, offset, length, !sha256.isEmpty()));
+        announce(new Answer(transfer, offset, length, !sha256.isEmpty(), versions));
     }
 
     private ByteString hash(FileHandle candidate, long offset, int length) {

@@ -11,6 +11,7 @@ import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import org.jspecify.annotations.NullMarked;
 
 /// The files that a [RollingComparison] has yet to compare. They are known by their inodes at the target, which no rename changes.
@@ -26,11 +27,11 @@ final class ComparisonQueue {
 
     record Entry(long ino, long offset) {}
 
-    private final StagingArea staging;
+    private final Path dir;
     private final MirrorComparison.Builder progress;
 
-    ComparisonQueue(StagingArea staging, MirrorComparison progress) {
-        this.staging = staging;
+    ComparisonQueue(Path dir, MirrorComparison progress) {
+        this.dir = dir;
         this.progress = progress.toBuilder();
     }
 
@@ -45,13 +46,13 @@ final class ComparisonQueue {
     }
 
     private Path file(int roundsAhead) {
-        return staging.comparison().resolve(Long.toString((progress.getRound() + roundsAhead) % 2));
+        return dir.resolve(Long.toString((progress.getRound() + roundsAhead) % 2));
     }
 
     /// Queues all regular files of the snapshot's volume. The index has them in the order in which they were written.
     void fill(SnapshotTree snapshot) throws IOException {
         progress.clear().setRound(1);
-        Files.createDirectories(staging.comparison());
+        Files.createDirectories(dir);
         var walk = WalkInodes.newBuilder().setIndex(InodeIndex.DATA_SEQ).setLastMajor(-1).setLastIno(-1);
         try (var out = new DataOutputStream(new BufferedOutputStream(Files.newOutputStream(file(0))))) {
             snapshot.view.forEachPage(AdminRequest.newBuilder().setWalkInodes(walk), page -> {
@@ -62,6 +63,15 @@ final class ComparisonQueue {
                 }
             });
         }
+    }
+
+    void fill(List<Long> inos) throws IOException {
+        progress.clear();
+        Files.createDirectories(dir);
+        for (long ino : inos) {
+            postpone(new Entry(ino, 0));
+        }
+        beginNextRound();
     }
 
     boolean hasNextInRound() {

@@ -12,13 +12,11 @@ import dev.cairn.trees.tree.FileHandle;
 import dev.cairn.trees.tree.Pipeline;
 import dev.cairn.trees.tree.Sequence;
 import dev.cairn.trees.tree.TreePaths;
-import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -32,11 +30,10 @@ final class ContentFetcher {
     private static final int REQUESTS_AHEAD = 1024;
     private static final int NAMED_FAILURES_MAX = 20;
     private static final long SPACE_CHECK_BYTES = 4 << 20;
-    /// The blocks of deleted files and snapshots come back in the background.
-    private static final Poll SPACE = new Poll(Duration.ofSeconds(5), Duration.ofMillis(200));
     private final MirrorTarget target;
     private final FrameReader in;
     private final PullObserver observer;
+    private final boolean isUncached;
     private final MemorySegment buffer = Arena.ofAuto().allocate(FrameRules.CHUNK_BYTES, Sizes.BLOCK_BYTES);
     private @Nullable FileHandle file;
     private @Nullable Path madeDirectory;
@@ -45,10 +42,13 @@ final class ContentFetcher {
     private final List<UnreadableFile> unreadable = new ArrayList<>();
     private long unreadableFiles;
     private String firstUnreadable = "";
+    private boolean isFull;
     private long contentBytes;
     private long allowedBytes;
 
-    ContentFetcher(MirrorTarget target, FrameReader in, PullObserver observer) {
+    /// @param isUncached the mirror's files are read past the kernel's cache, which may have good pages of a damaged file
+    ContentFetcher(MirrorTarget target, FrameReader in, PullObserver observer, boolean isUncached) {
+        this.isUncached = isUncached;
         this.target = target;
         this.in = in;
         this.observer = observer;
@@ -57,11 +57,13 @@ final class ContentFetcher {
     /// Returns the bytes of contents that have travelled.
     ///
     /// @param former has the directory's present files; null if there are none
-    long fetch(SourceLink link, FrameWriter out, @Nullable SnapshotInfo former, long totalBytes, boolean isLast) throws IOException {
+    /// @param equal null if the plan compares too little to be worth a log
+    long fetch(SourceLink link, FrameWriter out, @Nullable SnapshotInfo former, long totalBytes, boolean isLast,
+            @Nullable EqualRanges equal) throws IOException {
         try (var expected = new Pipeline<ChunkRequester.Expected>("cairn-mirror-ask", REQUESTS_AHEAD,
-                into -> new ChunkRequester(target, former, out, into).run(isLast))) {
+                into -> new ChunkRequester(target, former, equal, out, into, isUncached).run(isLast))) {
             try {
-                receiveAll(expected, totalBytes);
+                receiveAll(expected, totalBytes, equal);
             } catch (IOException | RuntimeException | Error e) {
                 link.close();
                 closeFile();
@@ -69,6 +71,11 @@ final class ContentFetcher {
             }
         }
         return contentBytes;
+    }
+
+    /// Whether the fetch has failed for lack of room.
+    boolean isFull() {
+        return isFull;
     }
 
     /// Returns the files that the source could not read, and fails if there are more than `tolerated`.
@@ -82,12 +89,12 @@ final class ContentFetcher {
         return unreadable;
     }
 
-    private void receiveAll(Sequence<ChunkRequester.Expected> expected, long totalBytes) throws IOException {
+    private void receiveAll(Sequence<ChunkRequester.Expected> expected, long totalBytes, @Nullable EqualRanges equal) throws IOException {
         long doneBytes = 0;
         for (ChunkRequester.Expected next; (next = expected.next()) != null; ) {
             try {
                 doneBytes += switch (next) {
-                    case ChunkRequester.Answer answer -> receive(answer);
+                    case ChunkRequester.Answer answer -> receive(answer, equal);
                     case ChunkRequester.EndOfFile end -> finish(end);
                 };
             } catch (IOException e) {
@@ -99,7 +106,7 @@ final class ContentFetcher {
         }
     }
 
-    private long receive(ChunkRequester.Answer answer) throws IOException {
+    private long receive(ChunkRequester.Answer answer, @Nullable EqualRanges equal) throws IOException {
         var chunk = in.expect(MirrorFrame.BodyCase.CHUNK).getChunk();
         if (chunk.hasUnreadable()) {
             noteUnreadable(answer, FrameRules.printable(chunk.getUnreadable()));
@@ -110,6 +117,8 @@ final class ContentFetcher {
             open(answer.transfer()).write(buffer.asSlice(0, answer.length()), answer.offset());
             writtenUpTo = answer.offset() + answer.length();
             contentBytes += answer.length();
+        } else if (equal != null && answer.versions() != null) {
+            equal.add(answer.versions(), answer.offset(), answer.offset() + answer.length());
         }
         return answer.length();
     }
@@ -129,11 +138,8 @@ final class ContentFetcher {
 
     private void requireRoom(int bytes) throws IOException {
         if (allowedBytes < bytes) {
-            long neededBytes = StagingArea.RESERVE_BYTES + SPACE_CHECK_BYTES;
-            if (target.volume.freeBytes() < neededBytes && !SPACE.until(() -> {
-                target.volume.sync();
-                return target.volume.freeBytes() >= neededBytes;
-            })) {
+            if (!target.volume.awaitFree(StagingArea.RESERVE_BYTES + SPACE_CHECK_BYTES)) {
+                isFull = true;
                 throw new IOException("the mirror's volume is full: enlarge it, or delete old snapshots here or files at the source");
             }
             allowedBytes = SPACE_CHECK_BYTES;

@@ -54,6 +54,7 @@ final class FrameRules {
                 require(MirrorRules.isName(frame.getBegin().getName()), "the mirror's name is malformed");
                 require(MirrorRules.isAgeLimit(Duration.ofSeconds(frame.getBegin().getWarnAfterSec())), "the age limit is out of range");
                 checkWord(frame.getBegin().getBase());
+                require(frame.getBegin().getKnownMomentsCount() <= KnownMoments.COUNT_MAX, "it names too many snapshots");
                 checkUnreadable(frame.getBegin().getLackingList());
                 checkUnreadable(frame.getBegin().getSkippableList());
                 checkPath(frame.getBegin().getVerify().getBelow());

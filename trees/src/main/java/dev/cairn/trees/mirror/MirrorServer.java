@@ -14,11 +14,13 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.time.Instant;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
 
 /// Serves one connection of a mirror. The mirror can read one directory's snapshots, and roll the snapshots that its token owns.
 @NullMarked
@@ -99,10 +101,26 @@ public final class MirrorServer {
                 MirrorRecord.newBuilder().setName(begin.getName()).setTokenSha256(token).setSinceSec(Instant.now().getEpochSecond()));
     }
 
-    /// The mirror holds the pending moment if only its confirmation was lost.
+    /// The mirror holds the pending moment if only its confirmation was lost. A resync can also begin at an earlier moment.
     private Optional<MirrorMoment> baseOf(MirrorRecord.Builder record, MirrorFrame.Begin begin) {
-        return Stream.of(record.getHeld(), record.getPending()).filter(moment -> !begin.getBase().isEmpty()
-                && moment.getSnapshot().equals(begin.getBase()) && TreePaths.text(record.getPath()).equals(path)).findFirst();
+        var earlier = begin.getResync() && begin.getListAll() ? begin.getKnownMomentsList() : List.<String>of();
+        return Stream.concat(Stream.of(begin.getBase()), earlier.stream())
+                .filter(name -> !name.isEmpty() && TreePaths.text(record.getPath()).equals(path))
+                .flatMap(name -> Stream.of(record.getHeld(), record.getPending()).filter(moment -> moment.getSnapshot().equals(name)))
+                .findFirst();
+    }
+
+    /// Opens the tree with which the new snapshot is compared, and names it in the offer if the mirror has left the choice.
+    private @Nullable SnapshotTree openBase(MirrorFrame.Begin begin, String held, SnapshotTree now, MirrorFrame.Offer.Builder offer)
+            throws IOException {
+        if (begin.getListAll() && begin.getKnownMomentsCount() > 0) {
+            var known = KnownMoments.of(volume, now.ino());
+            offer.setCommonMoment(begin.getKnownMomentsList().stream().filter(known::containsKey).findFirst().orElse(""));
+            var common = known.get(offer.getCommonMoment());
+            return common == null ? null : SnapshotTree.of(volume, common, now.ino(), path, "");
+        }
+        var base = begin.getListAll() && !begin.getMarksUnchanged() ? null : volume.snapshot(held);
+        return base == null ? null : new SnapshotTree(volume, base, path);
     }
 
     private void pull(MirrorFrame.Begin begin, String verifying) throws IOException {
@@ -123,10 +141,9 @@ public final class MirrorServer {
                 .setPending(MirrorMoment.newBuilder().setSnapshot(name).setCreatedSec(Instant.now().getEpochSecond())).build());
         volume.deleteSourceSnapshots(begin.getName(), snapshot -> snapshot.getName().equals(record.getHeld().getSnapshot())
                 || MirrorRules.isPinned(snapshot, verifying, Instant.now().getEpochSecond()));
-        var baseInfo = begin.getListAll() && !begin.getMarksUnchanged() ? null : volume.snapshot(record.getHeld().getSnapshot());
         var offer = MirrorFrame.Offer.newBuilder().setSnapshot(name);
         try (var now = new SnapshotTree(volume, volume.createSnapshot(name), path);
-             var base = baseInfo == null ? null : new SnapshotTree(volume, baseInfo, path)) {
+             var base = openBase(begin, record.getHeld().getSnapshot(), now, offer)) {
             ChunkServer.skipUnreadable(now, begin.getSkippableList(), offer);
             if (offer.getSkippedCount() > 0) {
                 update(begin, name, known -> known.setPending(known.getPending().toBuilder().addAllSkipped(offer.getSkippedList())));

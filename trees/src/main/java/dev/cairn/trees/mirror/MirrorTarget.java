@@ -1,5 +1,6 @@
 package dev.cairn.trees.mirror;
 
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.proto.AdminRequest;
@@ -13,7 +14,8 @@ import dev.cairn.trees.tree.Metadata;
 import dev.cairn.trees.tree.TreePaths;
 import java.io.IOException;
 import java.nio.file.Files;
-import java.util.Objects;
+import java.util.List;
+import java.util.TreeSet;
 import java.util.function.IntFunction;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.NullMarked;
@@ -131,18 +133,34 @@ public final class MirrorTarget implements AutoCloseable {
         return found != null && found.getNr() == record.getHeld().getLocalNr() ? found : null;
     }
 
-    /// The directory may have been renamed since the snapshot.
     SnapshotTree in(SnapshotInfo snapshot, String below) throws IOException {
-        try (var root = new SnapshotTree(volume, snapshot, "")) {
-            var then = Objects.requireNonNullElse(root.findName(record.getDir(), _ -> true), path);
-            return new SnapshotTree(volume, snapshot, TreePaths.join(then, below));
-        }
+        return SnapshotTree.of(volume, snapshot, record.getDir(), path, below);
     }
 
     boolean isEmpty() throws IOException {
         try (var entries = Files.list(top.path())) {
             return entries.findAny().isEmpty();
         }
+    }
+
+    /// Returns one of the inode's paths below the directory, or null.
+    @Nullable String findName(long ino) throws IOException {
+        var found = volume.live.findPath(ino,
+                name -> TreePaths.relative(path, name) != null && TreePaths.relative(Namespace.TIERS_HOME, name) == null);
+        return found == null ? null : TreePaths.relative(path, found);
+    }
+
+    /// The inodes of the directory's files that are known to be damaged, and have not been written since.
+    public List<Long> damagedFiles() throws IOException {
+        var damaged = new TreeSet<Long>();
+        for (var findings : volume.findings()) {
+            for (var file : findings.getLiveFilesList()) {
+                if (findName(file.getIno()) != null && volume.live.stat(file.getIno()).getDataVersion() == file.getDataVersion()) {
+                    damaged.add(file.getIno());
+                }
+            }
+        }
+        return List.copyOf(damaged);
     }
 
     boolean hasNameOutside(long ino) throws IOException {

@@ -1,6 +1,8 @@
 package dev.cairn.trees.mirror;
 
+import com.google.protobuf.Parser;
 import dev.cairn.filesystem.client.Snapshots;
+import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
@@ -11,6 +13,7 @@ import dev.cairn.proto.DiffSnapshotsReply;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.HiddenXattrs;
 import dev.cairn.proto.MirrorRecord;
+import dev.cairn.proto.ScrubFindings;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.StatVolumeReply;
 import dev.cairn.proto.SyncMount;
@@ -18,10 +21,12 @@ import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.trees.tree.FileHandle;
 import dev.cairn.trees.tree.TreePaths;
+import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Predicate;
@@ -31,6 +36,7 @@ import org.jspecify.annotations.Nullable;
 /// A mounted volume as either side of a mirror uses it: snapshots, their diff, and the records of its mirrors.
 @NullMarked
 public final class MirrorVolume implements AutoCloseable {
+    private static final Poll SPACE = new Poll(Duration.ofSeconds(5), Duration.ofMillis(200));
     final Path root;
     final FileHandle live;
     private final StatVolumeReply identity;
@@ -63,6 +69,14 @@ public final class MirrorVolume implements AutoCloseable {
 
     long freeBytes() {
         return root.toFile().getUsableSpace();
+    }
+
+    /// Whether so much is free, now or soon: the blocks of deleted files and snapshots come back in the background.
+    boolean awaitFree(long bytes) throws IOException {
+        return freeBytes() >= bytes || SPACE.until(() -> {
+            sync();
+            return freeBytes() >= bytes;
+        });
     }
 
     /// Oldest first.
@@ -138,13 +152,22 @@ public final class MirrorVolume implements AutoCloseable {
 
     /// @param dir the root of the volume or of a snapshot
     static List<MirrorRecord> recordsIn(Path dir) throws IOException {
-        var records = new ArrayList<MirrorRecord>();
+        return hiddenXattrs(dir, MirrorRules::isRecord, MirrorRecord.parser());
+    }
+
+    /// What the scrubs and the readers of all nodes have found.
+    List<ScrubFindings> findings() throws IOException {
+        return hiddenXattrs(root, name -> name.startsWith(Scrubbing.FINDINGS_XATTR_PREFIX), ScrubFindings.parser());
+    }
+
+    private static <T> List<T> hiddenXattrs(Path dir, Predicate<String> isWanted, Parser<T> parser) throws IOException {
+        var records = new ArrayList<T>();
         try (var held = HeldFile.open(dir); var handle = new FileHandle(dir, Libc.O_RDONLY)) {
             handle.forEachPage(AdminRequest.newBuilder().setHiddenXattrs(HiddenXattrs.getDefaultInstance()), page -> {
                 for (var name : page.getHiddenXattrs().getNamesList()) {
-                    var value = MirrorRules.isRecord(name.toStringUtf8()) ? held.xattr(name.toStringUtf8()) : null;
+                    var value = isWanted.test(name.toStringUtf8()) ? held.xattr(name.toStringUtf8()) : null;
                     if (value != null) {
-                        records.add(MirrorRecord.parseFrom(value));
+                        records.add(parser.parseFrom(value));
                     }
                 }
             });
@@ -178,8 +201,7 @@ public final class MirrorVolume implements AutoCloseable {
         if (MirrorRules.isTarget(record)) {
             try (var staging = new StagingArea(this, record.getDir())) {
                 staging.lock();
-                staging.clear();
-                staging.clearComparison();
+                staging.clearAll();
                 endPulls(record.getName());
                 write(record, null);
             }

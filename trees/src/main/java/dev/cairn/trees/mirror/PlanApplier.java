@@ -61,18 +61,32 @@ final class PlanApplier implements AutoCloseable {
 
     /// Takes away the names that go or move. Every new name is free afterwards, so swaps and cycles need no special case.
     void detach() throws IOException {
+        // A list of all names moves only regular files, and may learn of one after the removal of its directory.
+        if (target.record().getListsAll()) {
+            detach(true);
+        }
+        detach(false);
+    }
+
+    private void detach(boolean onlyMoves) throws IOException {
         var moving = target.staging.dir.resolve(StagingArea.MOVING);
         try (var plan = target.staging.readPlan()) {
             long done = 0;
             for (MirrorFrame frame; (frame = plan.find(MirrorFrame.BodyCase.DETACH)) != null; ) {
                 var path = TreePaths.text(frame.getDetach().getPath());
                 long move = frame.getDetach().getMove();
+                if (onlyMoves && move == 0) {
+                    continue;
+                }
                 try {
                     if (move == 0) {
                         tree.remove(path);
                     } else if (!Files.exists(target.staging.moving(move), NOFOLLOW_LINKS)) {
                         if (Files.notExists(moving)) {
                             Files.createDirectory(moving);
+                        }
+                        if (onlyMoves) {
+                            joinProject(path);
                         }
                         requireDone(TreeCalls.rename(tree.locate(path), target.staging.moving(move), false), path);
                     }

@@ -1,7 +1,5 @@
 package dev.cairn.trees.mirror;
 
-import com.google.protobuf.ByteString;
-import dev.cairn.filesystem.ContentsStamp;
 import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.proto.FileMetadata;
@@ -10,7 +8,6 @@ import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.MirrorPulled;
 import dev.cairn.trees.tree.ConfinedTree;
 import dev.cairn.trees.tree.Metadata;
-import dev.cairn.trees.tree.SpillMap;
 import dev.cairn.trees.tree.TreePaths;
 import dev.cairn.trees.tree.TreeWalk;
 import java.io.IOException;
@@ -24,18 +21,16 @@ final class PlanReceiver {
     private final FrameReader in;
     private final FrameWriter plan;
     private final MirrorPulled.Builder counts;
-    private final @Nullable SnapshotTree held;
+    private final FileMatcher matcher;
     private final boolean isExact;
     private FileMetadata top = FileMetadata.getDefaultInstance();
     private long dataBytes;
     private boolean walking;
     private boolean trustsHeld;
 
-    /// @param held has the files that the source may mark as unchanged; null if the mirror has not asked for that
     /// @param isExact whether a changed file differs only in the ranges that the source sends
-    PlanReceiver(MirrorTarget target, FrameReader in, FrameWriter plan, MirrorPulled.Builder counts, @Nullable SnapshotTree held,
-            boolean isExact) {
-        this.held = held;
+    PlanReceiver(MirrorTarget target, FrameReader in, FrameWriter plan, MirrorPulled.Builder counts, FileMatcher matcher, boolean isExact) {
+        this.matcher = matcher;
         this.isExact = isExact;
         this.target = target;
         this.in = in;
@@ -63,7 +58,7 @@ final class PlanReceiver {
         }
         walking = listsAll;
         trustsHeld = !listsAll;
-        try (var walk = new TreeWalk(target.top, ""); var claims = new SpillMap(); var tree = new ConfinedTree(target.top)) {
+        try (var walk = new TreeWalk(target.top, ""); var tree = new ConfinedTree(target.top)) {
             var previous = "";
             for (long count = 0; count == 0 || in.poll(MirrorFrame.BodyCase.END) == null; count++) {
                 var entry = in.expect(MirrorFrame.BodyCase.ENTRY).getEntry();
@@ -76,7 +71,7 @@ final class PlanReceiver {
                 while (walking && TreePaths.ORDER.compare(walk.path(), path) < 0) {
                     remove(walk);
                 }
-                var stored = walking && walk.path().equals(path) ? match(entry, walk, claims) : entry;
+                var stored = listsAll ? match(entry, walk, walking && walk.path().equals(path)) : entry;
                 store(stored);
                 receiveRanges(entry, !stored.getVersion().isEmpty(), isExact || entry.getBasis().isEmpty() ? null : basisOf(entry, tree));
                 observer.progress(PullObserver.Step.LISTING, count, 0);
@@ -93,56 +88,35 @@ final class PlanReceiver {
         walking = walk.advance();
     }
 
-    private MirrorEntry match(MirrorEntry entry, TreeWalk walk, SpillMap claims) throws IOException {
-        if (!canKeep(entry, walk.file(), claims)) {
+    /// @param hasPath whether the walk stands at the entry's path
+    private MirrorEntry match(MirrorEntry entry, TreeWalk walk, boolean hasPath) throws IOException {
+        boolean isUnchanged = hasPath && matcher.isUnchanged(entry, walk.file().status().ino());
+        var renamed = isUnchanged ? null : matcher.claimRenamed(entry);
+        if (renamed == null && hasPath && matcher.claimInPlace(entry, walk.file(), isUnchanged)) {
+            if (walk.file().isDirectory()) {
+                walk.enter();
+            }
+            walking = walk.advance();
+            trustsHeld |= isUnchanged;
+            var kept = entry.toBuilder().setOrigin(MirrorEntry.Origin.KEPT).setBasis(entry.getPath());
+            return (isUnchanged ? kept.clearVersion() : kept).build();
+        }
+        if (hasPath) {
             remove(walk);
+        }
+        if (renamed == null) {
             return entry;
         }
-        if (walk.file().isDirectory()) {
-            walk.enter();
-        }
-        var kept = entry.toBuilder().setOrigin(MirrorEntry.Origin.KEPT).setBasis(entry.getPath());
-        if (isUnchangedOnBothSides(entry, walk.file())) {
-            kept.clearVersion();
-            trustsHeld = true;
-        }
-        walking = walk.advance();
-        return kept.build();
-    }
-
-    /// So the repair after an abandoned plan does not read the whole archive.
-    private boolean isUnchangedOnBothSides(MirrorEntry entry, HeldFile file) throws IOException {
-        long ino = file.status().ino();
-        if (held == null || entry.getUnchangedFrom().isEmpty()
-                || held.findName(ino, TreePaths.text(entry.getUnchangedFrom())::equals) == null) {
-            return false;
-        }
-        return ContentsStamp.of(held.view.stat(ino)).equals(ContentsStamp.of(target.volume.live.stat(ino)));
+        trustsHeld = true;
+        long move = counts.getMoved() + 1;
+        store(MirrorFrame.Detach.newBuilder().setPath(TreePaths.bytes(renamed)).setMove(move).build());
+        return entry.toBuilder().setOrigin(MirrorEntry.Origin.MOVED).setMove(move).clearVersion().build();
     }
 
     private DataRanges basisOf(MirrorEntry entry, ConfinedTree tree) throws IOException {
         try (var file = tree.open(TreePaths.text(entry.getBasis()), HeldFile.REGULAR)) {
             return new DataRanges(new ExtentMap(target.volume.live, file.status().ino(), file.status().bytes()), offset -> offset, plan);
         }
-    }
-
-    /// Whether the target's file at the entry's path can be updated in place. A file with hard links can stand for only one source
-    /// file, because a write changes it under all its names. So the first entry that meets the file claims its inode.
-    ///
-    /// @param claims maps each claimed inode of the target to the path of the entry that has claimed it
-    private boolean canKeep(MirrorEntry entry, HeldFile file, SpillMap claims) throws IOException {
-        var wanted = entry.getMetadata();
-        var status = file.status();
-        if (status.type() != Metadata.type(wanted) || status.rdev() != wanted.getRdev()
-                || (status.type() == HeldFile.SYMLINK && !wanted.getTarget().equals(ByteString.copyFrom(file.linkTarget())))) {
-            return false;
-        }
-        var key = Long.toString(status.ino());
-        if (entry.getOrigin() == MirrorEntry.Origin.LINKED) {
-            return TreePaths.text(entry.getLinkTo()).equals(claims.get(key));
-        }
-        return file.isDirectory() || status.links() < 2
-                || (!target.hasNameOutside(status.ino()) && claims.putIfAbsent(key, TreePaths.text(entry.getPath())) == null);
     }
 
     private void store(MirrorFrame.Detach detach) throws IOException {

@@ -6,7 +6,6 @@ import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.FileMetadata;
 import dev.cairn.proto.MirrorMoment;
-import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.SearchXattrs;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.StatMoreReply;
@@ -16,10 +15,13 @@ import dev.cairn.transaction.Total;
 import dev.cairn.trees.tree.ConfinedTree;
 import dev.cairn.trees.tree.FileHandle;
 import dev.cairn.trees.tree.TreePaths;
+import dev.cairn.trees.tree.TreeProjects;
 import java.io.IOException;
 import java.time.Instant;
-import java.util.List;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.function.ObjLongConsumer;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -43,6 +45,8 @@ public final class Promotion {
     private final boolean acceptsPartial;
     private final Restorer restorer;
     private final PullObserver observer;
+    /// From the source's project ids to those of this volume.
+    private final Map<Long, Long> projects = new HashMap<>();
 
     /// @param chosen the snapshot to go back to, or null for the newest moment
     public Promotion(MirrorTarget target, @Nullable String chosen, boolean acceptsPartial, Restorer restorer, PullObserver observer) {
@@ -134,16 +138,11 @@ public final class Promotion {
         return "--snapshot " + target.record().getHeld().getLocalSnapshot() + " takes them back";
     }
 
-    /// A pull's snapshot has the record as it was just before the end of that pull. The held moment may have been compared since.
-    private MirrorMoment momentOf(String snapshot) throws IOException {
-        if (snapshot.equals(target.record().getHeld().getLocalSnapshot()) && target.heldSnapshot() != null) {
-            return target.record().getHeld();
-        }
-        var records = volume.snapshot(snapshot) == null ? List.<MirrorRecord>of()
-                : MirrorVolume.recordsIn(volume.snapshotsDirectory().resolve(snapshot));
-        return records.stream().filter(record -> record.getDir() == target.record().getDir()).map(MirrorRecord::getPending)
-                .filter(moment -> moment.getLocalSnapshot().equals(snapshot)).findFirst().orElseThrow(() ->
-                        new IOException(snapshot + " is no snapshot of this mirror's pulls: see 'cairn snapshot list DIR'"));
+    private MirrorMoment momentOf(String name) throws IOException {
+        var snapshot = volume.snapshot(name);
+        var moment = snapshot == null ? Optional.<MirrorMoment>empty()
+                : KnownMoments.pulledInto(volume, snapshot, target.record().getDir());
+        return moment.orElseThrow(() -> new IOException(name + " is no snapshot of this mirror's pulls: see 'cairn snapshot list DIR'"));
     }
 
     /// @param checked the result of [#check]
@@ -166,8 +165,7 @@ public final class Promotion {
             restorer.restore(moment.getLocalSnapshot());
             target.save(MirrorPhases.endRestore(target.record(), obtainSnapshot(moment).getNr()));
         }
-        target.staging.clear();
-        target.staging.clearComparison();
+        target.staging.clearAll();
         volume.endPulls(target.record().getName());
         applyDeferred(obtainSnapshot(moment));
         var access = moment.getTop();
@@ -204,7 +202,7 @@ public final class Promotion {
         }
     }
 
-    private static void forEachDeferred(SnapshotTree saved, AdminClient.Visitor<Deferred> visitor) throws IOException {
+    private void forEachDeferred(SnapshotTree saved, AdminClient.Visitor<Deferred> visitor) throws IOException {
         var search = SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(MetadataWriter.DEFERRED));
         try (var tree = new ConfinedTree(saved.top)) {
             saved.view.forEachPage(AdminRequest.newBuilder().setSearchXattrs(search), page -> {
@@ -212,12 +210,41 @@ public final class Promotion {
                     var path = saved.findName(ino, _ -> true);
                     if (path != null) {
                         try (var file = tree.open(path)) {
-                            visitor.accept(new Deferred(ino, path, FileMetadata.parseFrom(file.xattr(MetadataWriter.DEFERRED))));
+                            var values = MetadataWriter.withDeferred(file, FileMetadata.getDefaultInstance()).toBuilder();
+                            visitor.accept(new Deferred(ino, path, values.setProject(localProject(values.getProject(), saved)).build()));
                         }
                     }
                 }
             });
         }
+    }
+
+    /// A project keeps its id, unless another tree of this volume has that id for its quota.
+    private long localProject(long project, SnapshotTree saved) throws IOException {
+        var known = projects.get(project);
+        if (known != null) {
+            return known;
+        }
+        boolean isOfTop = MetadataWriter.withDeferred(saved.top, FileMetadata.getDefaultInstance()).getProject() == project;
+        long id = project;
+        while (id != 0 && isTaken(id, isOfTop)) {
+            id = TreeProjects.nextId(id, target.record().getDir());
+        }
+        if (id != project) {
+            observer.note("another tree here has the source's project %s, so the mirror's files get project %d instead"
+                    .formatted(Long.toUnsignedString(project), id));
+        }
+        projects.put(project, id);
+        return id;
+    }
+
+    /// On the way back, the trees below the directory get their own projects again, and so does a tree around it.
+    private boolean isTaken(long project, boolean isOfTop) throws IOException {
+        var owner = new TreeProjects(volume.live).topOf(project);
+        if (owner == null) {
+            return false;
+        }
+        return TreePaths.relative(owner, target.path) != null ? !isOfTop : TreePaths.relative(target.path, owner) == null;
     }
 
     /// Tells for each file that the promotion will give another project or owner whose quota gets the file, and with how many blocks.

@@ -12,12 +12,14 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.UnreadableFile;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Reason;
+import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.trees.tree.TreePaths;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.stream.Stream;
@@ -49,6 +51,7 @@ public final class Pull {
     private final long beganNanos = System.nanoTime();
     private List<UnreadableFile> skippable = List.of();
     private @Nullable Duration compareFor;
+    private boolean comparesAll;
 
     public Pull(MirrorTarget target, Options options, PullObserver observer) {
         this.target = target;
@@ -62,6 +65,12 @@ public final class Pull {
     /// Sets how long the pull may take if it has a [RollingComparison] to make. Null means the default.
     public Pull comparingFor(@Nullable Duration time) {
         compareFor = time;
+        return this;
+    }
+
+    /// Makes the pull read all files at both sites, whatever the snapshots say.
+    public Pull comparingAll(boolean isWanted) {
+        comparesAll = isWanted;
         return this;
     }
 
@@ -142,22 +151,28 @@ public final class Pull {
         }
         var token = target.staging.token();
         register();
-        var held = options.resync ? null : target.heldSnapshot();
+        var held = target.heldSnapshot();
         boolean trustsDirectory = start() == MirrorPhases.PullStart.INCREMENTAL && held != null;
-        boolean repairs = !trustsDirectory && held != null;
+        var bases = trustsDirectory || comparesAll ? Map.<String, SnapshotInfo>of() : bases(held);
         var moment = MirrorMoment.newBuilder().setCreatedSec(Instant.now().getEpochSecond());
-        var offer = begin(MirrorFrame.Begin.newBuilder().setToken(token).setListAll(!trustsDirectory).setMarksUnchanged(repairs), in, out);
-        FrameRules.require(trustsDirectory || offer.getListsAll(), "it has only changes, and the mirror has no base");
+        var begin = MirrorFrame.Begin.newBuilder().setToken(token).setListAll(!trustsDirectory || comparesAll);
+        var offer = begin(begin, bases, in, out);
+        FrameRules.require(!begin.getListAll() || offer.getListsAll(), "it has only changes, and the mirror has no base");
         var former = trustsDirectory ? held : formerFiles.save(start());
-        var plan = receivePlan(in, offer.getListsAll(), repairs ? held : null, hello.getExactRanges());
-        moment.setCompared(!plan.trustsHeld() || target.record().getHeld().getCompared());
+        var base = bases.get(offer.getCommonMoment().isEmpty() ? begin.getBase() : offer.getCommonMoment());
+        var plan = receivePlan(in, offer.getListsAll(), isNeedlessResync(hello, base) ? null : base, hello.getExactRanges());
+        moment.setCompared(!plan.trustsHeld() || options.resync || target.record().getHeld().getCompared());
         in.limitWait(MirrorRules.chunkWait(target.record()));
-        var fetcher = new ContentFetcher(target, in, observer);
-        try {
-            result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, former, plan.dataBytes(), moment.getCompared()));
+        var damaged = target.damagedFiles();
+        boolean comparesLater = !moment.getCompared() || !damaged.isEmpty();
+        var fetcher = new ContentFetcher(target, in, observer, false);
+        try (var equal = offer.getListsAll() ? new EqualRanges(target) : null) {
+            RestoredFiles.requireRoom(target, plan.dataBytes());
+            long fetchedBytes = fetcher.fetch(link, out, former, plan.dataBytes(), !comparesLater, equal);
+            result.setContentBytes(result.getContentBytes() + fetchedBytes);
         } catch (IOException e) {
             if (!formerFiles.removeLeftovers(former)) {
-                throw e;
+                throw fetcher.isFull() ? RestoredFiles.explain(target, e) : e;
             }
             observer.note("the pull begins again without the files that an earlier one has left: " + Reason.of(e));
             return false;
@@ -173,17 +188,50 @@ public final class Pull {
         }
         listSkipped(offer);
         apply(hello, offer, plan, moment);
+        if (!damaged.isEmpty()) {
+            observer.note("the new snapshot is made, and the pull now fetches damaged files again: " + damaged.size());
+            new RollingComparison(target, link, in, out, observer, result, damaged).run(System.nanoTime() + comparisonTime().toNanos());
+            result.setDamagedFiles(target.damagedFiles().size());
+        }
         if (!moment.getCompared()) {
             compare(link, in, out);
         }
-        confirm(in, out, !moment.getCompared());
-        result.setComparedAll(offer.getListsAll()).setSkippedFiles(offer.getSkippedCount());
+        confirm(in, out, comparesLater);
+        result.setComparedAll(!plan.trustsHeld()).setSkippedFiles(offer.getSkippedCount());
         return true;
     }
 
-    private MirrorFrame.Offer begin(MirrorFrame.Begin.Builder begin, FrameReader in, FrameWriter out) throws IOException {
+    /// The snapshots that can prove a file unchanged, by their moments' names and best first.
+    private Map<String, SnapshotInfo> bases(@Nullable SnapshotInfo held) throws IOException {
+        if (options.resync) {
+            return KnownMoments.of(volume, target.record().getDir());
+        }
+        return held == null ? Map.of() : Map.of(target.record().getHeld().getSnapshot(), held);
+    }
+
+    /// If a plain pull would do, a resync can only be meant to compare. Scripts for version 0.8 have no other option for that.
+    private boolean isNeedlessResync(MirrorFrame.Hello hello, @Nullable SnapshotInfo base) throws IOException {
         var record = target.record();
-        begin.setName(record.getName()).setBase(record.getHeld().getSnapshot()).setResync(options.resync).setAcceptsKeepalives(true)
+        boolean isNeedless = options.resync && MirrorPhases.isIdle(record) && base != null && base.getNr() == record.getHeld().getLocalNr()
+                && hello.getFsid() == record.getSourceFsid() && foreign.whileIdle() == null;
+        if (isNeedless) {
+            observer.note("nobody has changed the mirror, so --resync reads all files at both sites, as --compare-all does");
+        }
+        return isNeedless;
+    }
+
+    private MirrorFrame.Offer begin(MirrorFrame.Begin.Builder begin, Map<String, SnapshotInfo> bases, FrameReader in, FrameWriter out)
+            throws IOException {
+        var record = target.record();
+        begin.setBase(record.getHeld().getSnapshot()).setMarksUnchanged(!bases.isEmpty());
+        if (options.resync) {
+            begin.addAllKnownMoments(bases.keySet());
+            // A source of version 0.8 looks only at the base. It has the last pull's moment, even if an earlier one was promoted.
+            bases.entrySet().stream().filter(base -> SnapshotKind.PULLED.includes(base.getValue(), record.getName())
+                    && base.getValue().getNr() > record.getHeld().getLocalNr()).findFirst()
+                    .map(Map.Entry::getKey).ifPresent(begin::setBase);
+        }
+        begin.setName(record.getName()).setResync(options.resync).setAcceptsKeepalives(true)
                 .setWarnAfterSec(record.getWarnAfterSec()).addAllLacking(record.getHeld().getSkippedList()).addAllSkippable(skippable);
         out.send(MirrorFrame.newBuilder().setBegin(begin).setVerifying(target.staging.pinned().getSnapshot()));
         var offer = in.expect(MirrorFrame.BodyCase.OFFER).getOffer();
@@ -201,17 +249,25 @@ public final class Pull {
             moment.setComparison(record.getHeld().getComparison());
         }
         formerFiles.deleteRepairSnapshot();
+        // The timer's pulls must not make an interrupted comparison begin again.
+        if (offer.getListsAll()) {
+            Files.deleteIfExists(target.staging.equalRanges());
+        }
         target.save(MirrorPhases.beginPlan(record, moment.build(), offer.getListsAll()).toBuilder().clearRepairSnapshot()
                 .setSource(options.source.toString()).setSourceFsid(hello.getFsid()).setPath(hello.getPath()).build());
         StoredPlan.finish(target, observer, RESYNC);
     }
 
-    private void compare(WatchedLink link, FrameReader in, FrameWriter out) throws IOException {
-        var time = MirrorRules.comparisonTime(Objects.requireNonNullElse(compareFor, MirrorRules.compareFor(target.record())),
+    private Duration comparisonTime() {
+        return MirrorRules.comparisonTime(Objects.requireNonNullElse(compareFor, MirrorRules.compareFor(target.record())),
                 Duration.ofNanos(System.nanoTime() - beganNanos));
+    }
+
+    private void compare(WatchedLink link, FrameReader in, FrameWriter out) throws IOException {
+        var time = comparisonTime();
         observer.note("the new snapshot is made. Version 0.7 could leave wrong bytes, so the pull now compares files for up to "
                 + Ages.text(time) + "; you can interrupt that");
-        new RollingComparison(target, link, in, out, observer, result).run(System.nanoTime() + time.toNanos());
+        new RollingComparison(target, link, in, out, observer, result, List.of()).run(System.nanoTime() + time.toNanos());
         result.setComparedPercent(MirrorRules.comparedPercent(target.record().getHeld()));
     }
 
@@ -282,7 +338,7 @@ public final class Pull {
     }
 
     private void explain(MirrorFrame.Offer offer) {
-        if (offer.getListsAll() && start() == MirrorPhases.PullStart.INCREMENTAL) {
+        if (offer.getListsAll() && !comparesAll && start() == MirrorPhases.PullStart.INCREMENTAL) {
             observer.note("the two sides have lost their common base, so all files are compared, and only differences are sent");
         }
         if (!offer.getCaveat().isEmpty()) {
@@ -290,9 +346,10 @@ public final class Pull {
         }
     }
 
-    private PlanReceiver receivePlan(FrameReader in, boolean listsAll, @Nullable SnapshotInfo held, boolean isExact) throws IOException {
-        try (var file = Files.newOutputStream(target.staging.plan()); var saved = held == null ? null : target.in(held, "")) {
-            var receiver = new PlanReceiver(target, in, new FrameWriter(file), result.clearCreated().clearMoved().clearRemoved(), saved,
+    private PlanReceiver receivePlan(FrameReader in, boolean listsAll, @Nullable SnapshotInfo base, boolean isExact) throws IOException {
+        try (var file = Files.newOutputStream(target.staging.plan()); var saved = base == null ? null : target.in(base, "");
+             var matcher = new FileMatcher(target, saved)) {
+            var receiver = new PlanReceiver(target, in, new FrameWriter(file), result.clearCreated().clearMoved().clearRemoved(), matcher,
                     isExact);
             receiver.receive(listsAll, observer);
             return receiver;

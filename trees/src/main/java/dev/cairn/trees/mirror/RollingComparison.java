@@ -3,6 +3,7 @@ package dev.cairn.trees.mirror;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.HeldFile;
+import dev.cairn.proto.MirrorComparison;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.MirrorMoment;
@@ -24,6 +25,8 @@ import org.jspecify.annotations.NullMarked;
 /// That takes days on an archive, so each pull compares for a while after it has made its snapshot. The directory then equals the
 /// source's snapshot, and the connection can still read that. A batch of files becomes a plan that changes nothing but the chunks
 /// whose SHA-256 differs.
+///
+/// Damaged files are healed in the same way, because a chunk that the mirror cannot read differs.
 @NullMarked
 final class RollingComparison {
     /// A tier may keep a read waiting for hours, and the next pull must not wait for that.
@@ -43,18 +46,22 @@ final class RollingComparison {
     private final PullObserver observer;
     private final MirrorPulled.Builder result;
     private final ComparisonQueue queue;
+    private final List<Long> damaged;
     /// Why the last postponed file could not be compared.
     private String problem;
 
+    /// @param damaged if not empty, only these files are compared. The volume knows which are left, so no progress is recorded
     RollingComparison(MirrorTarget target, WatchedLink link, FrameReader in, FrameWriter out, PullObserver observer,
-            MirrorPulled.Builder result) {
+            MirrorPulled.Builder result, List<Long> damaged) {
+        this.damaged = damaged;
         this.target = target;
         this.link = link;
         this.in = in;
         this.out = out;
         this.observer = observer;
         this.result = result;
-        queue = new ComparisonQueue(target.staging, target.record().getHeld().getComparison());
+        queue = damaged.isEmpty() ? new ComparisonQueue(target.staging.comparison(), target.record().getHeld().getComparison())
+                : new ComparisonQueue(target.staging.comparison().resolve("damaged"), MirrorComparison.getDefaultInstance());
         problem = queue.progress().getPostponed() > 0 ? queue.progress().getProblem() : "";
     }
 
@@ -68,21 +75,31 @@ final class RollingComparison {
             do {
                 compareBatch(batchBytes);
                 batchBytes = Math.min(BATCH_BYTES_MAX, 2 * batchBytes);
-            } while (queue.hasNextInRound() && System.nanoTime() - endNanos < 0);
+            } while (queue.hasNextInRound() && (System.nanoTime() - endNanos < 0 || isInDamagedFile()));
         } catch (IOException e) {
             if (!MirrorPhases.isIdle(target.record())) {
                 throw e;
             }
             link.close();
             observer.note("the pull is complete, but its comparison has stopped, and goes on with the next pull: " + Reason.of(e));
-            var held = target.record().getHeld();
-            save(held.toBuilder().setComparison(held.getComparison().toBuilder().setProblem(FrameRules.printable(Reason.of(e)))).build());
+            if (damaged.isEmpty()) {
+                var held = target.record().getHeld().toBuilder();
+                held.getComparisonBuilder().setProblem(FrameRules.printable(Reason.of(e)));
+                save(held.build());
+            }
         }
         target.staging.clear();
     }
 
+    /// The next pull would begin that file again, and might never reach its damage.
+    private boolean isInDamagedFile() {
+        return !damaged.isEmpty() && queue.progress().getOffset() > 0;
+    }
+
     private void prepareRound() throws IOException {
-        if (!queue.isStored()) {
+        if (!damaged.isEmpty()) {
+            queue.fill(damaged);
+        } else if (!queue.isStored()) {
             // An earlier record must not count the entries of a queue that is only half written.
             save(target.record().getHeld().toBuilder().clearComparison().build());
             try (var saved = target.in(heldSnapshot(), "")) {
@@ -106,8 +123,8 @@ final class RollingComparison {
     private void compareBatch(long batchBytes) throws IOException {
         var snapshot = heldSnapshot();
         var parts = planBatch(snapshot, batchBytes);
-        var fetcher = new ContentFetcher(target, in, observer);
-        result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, snapshot, batchBytes, false));
+        var fetcher = new ContentFetcher(target, in, observer, !damaged.isEmpty());
+        result.setContentBytes(result.getContentBytes() + fetcher.fetch(link, out, snapshot, batchBytes, false, null));
         var unreadable = fetcher.unreadable(MirrorRules.SKIPPED_MAX);
         int repairs = 0;
         for (var part : parts) {
@@ -137,6 +154,9 @@ final class RollingComparison {
     private void postpone(long ino, long offset, String why) throws IOException {
         queue.postpone(new ComparisonQueue.Entry(ino, offset));
         problem = FrameRules.printable(why);
+        if (!damaged.isEmpty()) {
+            observer.note("a damaged file is not repaired: " + problem);
+        }
     }
 
     private List<Part> planBatch(SnapshotInfo snapshot, long batchBytes) throws IOException {
@@ -208,6 +228,9 @@ final class RollingComparison {
     }
 
     private MirrorMoment withProgress() {
+        if (!damaged.isEmpty()) {
+            return target.record().getHeld();
+        }
         var held = target.record().getHeld().toBuilder();
         return (queue.isEmpty() ? held.setCompared(true).clearComparison()
                 : held.setComparison(queue.progress().toBuilder().setProblem(problem))).build();

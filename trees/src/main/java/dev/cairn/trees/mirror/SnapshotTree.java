@@ -8,8 +8,10 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.trees.tree.ConfinedTree;
 import dev.cairn.trees.tree.FileHandle;
+import dev.cairn.trees.tree.TreeMismatch;
 import dev.cairn.trees.tree.TreePaths;
 import java.io.IOException;
+import java.util.Objects;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
@@ -31,6 +33,16 @@ final class SnapshotTree implements AutoCloseable {
             top = tree.open(path, HeldFile.DIRECTORY);
         }
         view = new FileHandle(top.path(), Libc.O_RDONLY);
+    }
+
+    /// Finds a directory that may have been renamed since the snapshot.
+    ///
+    /// @param path today's
+    static SnapshotTree of(MirrorVolume volume, SnapshotInfo info, long dirIno, String path, String below) throws IOException {
+        try (var root = new SnapshotTree(volume, info, "")) {
+            return new SnapshotTree(volume, info,
+                    TreePaths.join(Objects.requireNonNullElse(root.findName(dirIno, _ -> true), path), below));
+        }
     }
 
     long ino() {
@@ -56,6 +68,15 @@ final class SnapshotTree implements AutoCloseable {
             return name != null && wanted.test(name);
         });
         return found == null ? null : inside(found);
+    }
+
+    /// Returns the inode of the regular file at a path, or 0 if there is none.
+    long findRegular(String name) throws IOException {
+        try (var tree = new ConfinedTree(top); var file = tree.find(name)) {
+            return file == null || file.status().type() != HeldFile.REGULAR ? 0 : SnapshotNodes.ino(file.status().ino());
+        } catch (TreeMismatch _) {
+            return 0;
+        }
     }
 
     @Override

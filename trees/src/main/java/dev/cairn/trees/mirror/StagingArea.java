@@ -2,11 +2,14 @@ package dev.cairn.trees.mirror;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
+import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.MirrorEntry;
 import dev.cairn.proto.MirrorMoment;
+import dev.cairn.proto.SumTree;
 import dev.cairn.transaction.Tx;
 import dev.cairn.trees.tree.ConfinedTree;
 import dev.cairn.trees.tree.FileHandle;
@@ -29,6 +32,7 @@ import org.jspecify.annotations.Nullable;
 ///     skipped                   the paths that the last pull has left out as unreadable
 ///     failure                   why the last pull failed
 ///     plan                      the frames of the present pull
+///     equal                     the [EqualRanges] of an interrupted comparison
 ///     comparison/               the files of a [ComparisonQueue]
 ///     staged/GROUP/INO.VERSION  contents; each block that is no hole is right for that version of the source's inode
 ///     staged/GROUP/INO.stale    contents of some other version, which may save a transfer
@@ -122,6 +126,10 @@ final class StagingArea implements AutoCloseable {
         return dir.resolve("plan");
     }
 
+    Path equalRanges() {
+        return dir.resolve("equal");
+    }
+
     Path comparison() {
         return dir.resolve("comparison");
     }
@@ -181,6 +189,13 @@ final class StagingArea implements AutoCloseable {
         }
     }
 
+    long stagedBytes() throws IOException {
+        try (var staged = Files.notExists(dir.resolve("staged")) ? null : new FileHandle(dir.resolve("staged"), Libc.O_RDONLY)) {
+            var question = AdminRequest.newBuilder().setSumTree(SumTree.getDefaultInstance());
+            return staged == null ? 0 : staged.ask(question).getSumTree().getOnlineBlocks() * Sizes.BLOCK_BYTES;
+        }
+    }
+
     void clearContents() throws IOException {
         remove(dir, "staged");
         remove(dir, MOVING);
@@ -194,6 +209,13 @@ final class StagingArea implements AutoCloseable {
 
     void clearComparison() throws IOException {
         remove(dir, "comparison");
+    }
+
+    /// For a mirror that ends.
+    void clearAll() throws IOException {
+        clear();
+        clearComparison();
+        Files.deleteIfExists(equalRanges());
     }
 
     void delete() throws IOException {

@@ -26,6 +26,10 @@ public final class TargetStatus {
             if (target.heldSnapshot() == null) {
                 summary.clearSnapshot();
             }
+            int damaged = target.damagedFiles().size();
+            if (damaged > 0) {
+                summary.setDamagedFiles(damaged);
+            }
             if (summary.getSkippedFiles() > 0) {
                 summary.setSkippedList(target.staging.skipped().toString());
             }

@@ -150,7 +150,7 @@ final class MirrorCommand extends Cairn.Group {
     }
 
     @Command(name = "status", description = {"Lists the mirrors that a volume has or serves, with the age of each.", "",
-        "It asks no other site. It exits with 1 if a mirror is behind, changed or not yet compared, or if its last pull has failed."})
+        "It asks no other site. It exits with 1 if a mirror is behind, changed, damaged or uncompared, or if its last pull failed."})
     static final class Status extends VolumeCommand.AtDir {
         @Override
         public void run() throws IOException {
@@ -196,6 +196,9 @@ final class MirrorCommand extends Cairn.Group {
             if (mirror.getSkippedFiles() > 0) {
                 problems.add("the last pull has skipped unreadable files: " + mirror.getSkippedFiles()
                         + (mirror.hasSkippedList() ? ", named in " + mirror.getSkippedList() : ""));
+            }
+            if (mirror.getDamagedFiles() > 0) {
+                problems.add("it has damaged files, which the next pull fetches again: " + mirror.getDamagedFiles());
             }
             if (mirror.getUncompared()) {
                 problems.add("%s; each pull compares more of its files, and %d %% are done%s".formatted(UNCOMPARED,
@@ -291,6 +294,10 @@ final class MirrorCommand extends Cairn.Group {
                 throw new CommandFailure("the mirror is not promoted, because " + excess.get() + " for its files: raise that quota");
             }
             show(planned, target);
+            if (!target.damagedFiles().isEmpty()) {
+                advise("warning    the mirror has damaged files, which 'cairn scrub status DIR' lists; "
+                        + "only a pull before the promotion fetches them again");
+            }
             if (promotion.isUnchecked()) {
                 print("warning    snapshot %s has been deleted, so nothing shows whether somebody has changed the files since",
                         planned.getLocalSnapshot());

@@ -57,8 +57,13 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
     @Nullable Integer keepDaily;
 
     @Option(names = "--resync", description = "Accept another source or history, or a directory with other files. "
-            + "It compares everything, and keeps the former files in a snapshot.")
+            + "It keeps the former files in a snapshot, and reads those that differ from the last snapshot which both sites have. "
+            + "If the mirror needs no resync, it reads all files.")
     boolean resync;
+
+    @Option(names = "--compare-all", description = "Read all files at both sites, and fetch what differs. "
+            + "After an interruption, the same command goes on where it has stopped.")
+    boolean comparesAll;
 
     @Option(names = "--skip-unreadable", description = "Leave out files that the source cannot read, and exit with 1 if there are any. "
             + "The snapshot of the last complete pull stays.")
@@ -83,7 +88,7 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
         boolean isNew = Files.notExists(path.live());
         try (var volume = new MirrorVolume(path.root()); var target = lockTarget(volume, path)) {
             var observer = new MirrorCommand.Observer(progress());
-            var pull = new Pull(target, options, observer).comparingFor(compareFor);
+            var pull = new Pull(target, options, observer).comparingFor(compareFor).comparingAll(comparesAll);
             try {
                 show(progress().during(observer::text,
                         () -> pull.run(() -> new SshLink(ssh, options.source(), bytesPerSecond, environment()))));
@@ -127,7 +132,7 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
     }
 
     private void show(MirrorPulled pulled) {
-        failIf(pulled.getSkippedFiles() > 0);
+        failIf(pulled.getSkippedFiles() > 0 || pulled.getDamagedFiles() > 0);
         if (json) {
             json(pulled);
             return;
@@ -136,6 +141,11 @@ final class MirrorPullCommand extends VolumeCommand.Printing {
         print("received   %s, of which %s are contents", Bytes.human(pulled.getReceivedBytes()), Bytes.human(pulled.getContentBytes()));
         if (pulled.hasComparedPercent()) {
             print("compared   %d %% of the files; this pull has repaired %d", pulled.getComparedPercent(), pulled.getRepairedFiles());
+        } else if (pulled.getRepairedFiles() > 0) {
+            print("repaired   damaged files: %d; earlier snapshots keep the damage", pulled.getRepairedFiles());
+        }
+        if (pulled.getDamagedFiles() > 0) {
+            advise("damaged    files that are left for the next pull: %d; 'cairn scrub status DIR' lists them", pulled.getDamagedFiles());
         }
         print("snapshot   %s", pulled.getSnapshot());
     }

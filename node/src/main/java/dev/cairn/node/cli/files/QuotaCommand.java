@@ -1,17 +1,11 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.NameService;
 import dev.cairn.node.cli.Size;
-import dev.cairn.node.config.Advice;
-import dev.cairn.proto.AdminReply;
-import dev.cairn.proto.InoPath;
-import dev.cairn.proto.InoPathReply;
 import dev.cairn.proto.Limits;
 import dev.cairn.proto.SetLimits;
-import dev.cairn.proto.StatMore;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.text.Bytes;
@@ -141,14 +135,8 @@ final class QuotaCommand extends TotalsCommand {
         return new Total(Kind.XATTR, numbers[0], numbers[1], numbers[2]);
     }
 
-    /// A tree's own project has the number of its directory's inode, which no other directory ever gets.
     private long projectOfTree() throws IOException {
-        var top = environment().absolute(tree);
-        var stat = statMore(top);
-        if (stat.getProject() != 0 && stat.getProject() != stat.getIno())
-            throw new CommandFailure(top + " belongs to project " + Long.toUnsignedString(stat.getProject()) + ": limit that with --project, or take the tree out of it with 'cairn project 0 -r " + Advice.quote(top) + "'");
-        if (stat.getProject() == 0 && (action == Action.set || action == Action.change)) ProjectCommand.setBelow(this, top, stat.getIno());
-        return stat.getIno();
+        return new QuotaTree(this, environment().absolute(tree)).project(action == Action.set || action == Action.change);
     }
 
     private void list() throws IOException {
@@ -187,12 +175,12 @@ final class QuotaCommand extends TotalsCommand {
 
     /// The directory whose own project this is, from the volume's root. Only root may look it up.
     private Optional<String> treeOf(Path mount, TotalCounts total) {
-        long ino = total.getId();
         if (total.getKind() != Kind.PROJECT) return Optional.empty();
-        return tryAsk(mount, request -> request.setIno(ino).setStatMore(StatMore.getDefaultInstance())).map(AdminReply::getStatMore)
-                .filter(stat -> stat.getProject() == ino && (stat.getMode() & Inode.S_IFMT) == Inode.S_IFDIR)
-                .flatMap(_ -> tryAsk(mount, request -> request.setInoPath(InoPath.newBuilder().setIno(ino)))).map(AdminReply::getInoPath)
-                .filter(InoPathReply::getFound).map(reply -> "/" + FileNames.text(reply.getPath().toByteArray()));
+        try {
+            return Optional.ofNullable(QuotaTree.projects(this, mount).topOf(total.getId())).map(path -> "/" + path);
+        } catch (IOException e) {
+            throw new CommandFailure(e.getMessage(), e);
+        }
     }
 
     private static String limit(long files) {
