@@ -98,6 +98,11 @@ class UpgradeTest {
     }
 
     @Test
+    void a_volume_of_format_6_keeps_its_hold_and_the_blocks_that_were_taken_back() throws IOException {
+        play("stored_restore", "format-6");
+    }
+
+    @Test
     void the_journal_on_the_disks_of_version_0_4_brings_its_cluster_back() throws IOException {
         play("stored_disks", "0.4-copies");
     }

@@ -25,7 +25,10 @@ import dev.cairn.replication.planner.Spread;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.mount.Operation.Hold;
+import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeSet;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -43,6 +46,7 @@ final class RestoreHistory extends ClusterHistory {
     }
 
     private final boolean hasParity;
+    private final Map<Long, List<ServerRequest>> claimsByRid = new HashMap<>();
     /// The journalled state. It has passed through a checkpoint at every open claim.
     private ServerState checkpointed;
     private boolean restoresAtRandom;
@@ -312,14 +316,16 @@ final class RestoreHistory extends ClusterHistory {
 
     // ---- the server's side
 
-    /// Every claim arrives twice.
+    /// Every claim arrives twice, and again after later commits of its mount.
     @Override
     Decision decide(ServerCore core, ServerState state, ServerRequest sent) {
         var request = altered(state, sent.toBuilder());
         var first = core.decide(request, time.nowNanos());
+        var earlier = claimsByRid.getOrDefault(request.getRid(), List.of());
         if (!request.hasClaimBlocks()) {
-            return first;
+            return request.hasCommitLog() && !earlier.isEmpty() ? first.then(core.decide(any(earlier), time.nowNanos())) : first;
         }
+        claimsByRid.computeIfAbsent(request.getRid(), _ -> new ArrayList<>()).add(request);
         long repeatNr = request.getRequestNr() + (omits(Omission.RESTORE_REPEAT_GETS_FIRST_ANSWER) ? 1 : 0);
         var second = core.decide(request.toBuilder().setRequestNr(repeatNr).build(), time.nowNanos());
         if (!grants(first).equals(grants(second))) {
