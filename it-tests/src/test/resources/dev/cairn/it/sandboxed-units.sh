@@ -27,6 +27,7 @@ start strict ProtectSystem=strict
 start paths ReadOnlyPaths=/archive
 start writer ProtectSystem=strict ReadWritePaths=/archive
 start guided ReadOnlyPaths=/archive/www "$(sed -n '/^## Sandboxed services/,/^After=/p' "$1/docs/operations/boot.md" | sed -n '/^\[Unit/,$p')"
+start masked InaccessiblePaths=/archive
 start part ReadOnlyPaths=/archive/www
 await grep -F part.service "$W/a/root/state/binds.json"
 
@@ -35,13 +36,13 @@ has_restarted() { on a 'systemctl is-active guided' && [ "$(pid_of guided)" != "
 on a "kill -KILL $(pid_of cairn-archive)"
 await has_restarted
 
-for unit in strict paths guided; do only_reads $unit /archive/www/file; done
+for unit in strict paths guided masked; do only_reads $unit /archive/www/file; done
 await on a 'touch /www/new'
 only_reads strict /www/file
 inside writer 'rm /archive/www/new'
 on a "$cairn status --state /root/state >/root/status || true"
 grep -o 'sleep ([0-9]*)' "$W/a/root/status" | sort -u >"$W/named"
-test "$(cat "$W/named")" = "sleep ($(pid_of part))"
+test "$(cat "$W/named")" = "$(printf 'sleep (%s)\n' "$(pid_of part)" "$(pid_of masked)" | sort)"
 
 # Two services have binds of their own. No other one may keep a copy that holds the node up.
 on a "systemctl stop part guided; umount -i /www; $cairn down --state /root/state"

@@ -40,7 +40,19 @@ record BindNotes(List<Note> all) {
                 known.ifPresent(note -> next.add(note.toBuilder().addAllInner(minus(bind.inner(), note.getInnerList())).build()));
             }
         }
-        return new BindNotes(isServing ? next : Stream.concat(next.stream(), gone.stream()).toList());
+        return new BindNotes(Stream.concat(next.stream(), isServing ? masked(namespaces, own) : gone.stream()).toList());
+    }
+
+    /// The namespaces that would get a copy of the next mount, but have masked or unmounted that of this one. The host's unmount takes
+    /// such a mask along. Each counts as read-only, with an inner mount on the volume's root.
+    private static Stream<Note> masked(MountNamespaces namespaces, Entry own) {
+        var groups = new Bind(namespaces.all().getFirst(), own).parent().map(namespaces::receivers).orElse(Set.of());
+        return namespaces.all().stream().filter(namespace -> {
+            var mounts = namespace.table().entries();
+            return mounts.stream().anyMatch(mount -> MountNamespaces.receives(mount, groups)) && mounts.stream()
+                    .noneMatch(mount -> mount.isCairn() && mount.dir().equals(own.dir()) && new Bind(namespace, mount).isVisible());
+        }).map(namespace -> Note.newBuilder().setNamespace(namespace.id()).setCgroup(namespace.cgroup()).setDir(own.dir().toString())
+                .addFlags("ro").addInner("").build());
     }
 
     /// Compares the copies that the kernel has just made of a new mount with their predecessors.

@@ -31,7 +31,7 @@ class BindNotesTest {
     private MountNamespaces tables(String service) {
         return new MountNamespaces(List.of(
                 new Namespace("", Path.of("/proc/self"), "mnt:[1]", "cairn.service",
-                        MountTable.parse("1 1 8:1 / / rw - xfs a rw\n" + host)),
+                        MountTable.parse("1 1 8:1 / / rw shared:1 - xfs a rw\n" + host)),
                 new Namespace("nginx (800)", Path.of("/proc/800"), namespace, unit,
                         MountTable.parse("11 11 8:1 / / " + rootFlag + " - xfs a rw\n" + service))));
     }
@@ -102,6 +102,15 @@ class BindNotesTest {
         assertThat(remount(COPY)).containsExactly(LOST + "the flag ro and the mount at /archive/secret");
         // The restarted service may well get the same numbers again.
         assertThat(look(READ_ONLY + MASK, true)).isEmpty();
+    }
+
+    @Test
+    void a_service_that_had_no_access_is_named_and_cannot_write() {
+        rootFlag = "rw master:1";
+        look("13 11 0:20 /inaccessible /archive ro - tmpfs none rw\n", true);
+        look("", false);
+        assertThat(remount(COPY)).containsExactly(LOST + "the mount at /archive/");
+        assertThat(restored).containsExactly("ro");
     }
 
     @Test
