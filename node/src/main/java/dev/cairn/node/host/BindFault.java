@@ -16,7 +16,14 @@ record BindFault(Bind bind, String remark) {
     static Stream<Condition> condition(Condition.Name name, String what, List<BindFault> faults) {
         var details = Bind.named(faults.stream().map(BindFault::text).toList(), "; ");
         return faults.isEmpty() ? Stream.empty() : Stream.of(new Condition(name, Redaction.withDetails(what, details))
-                .about(faults.stream().map(fault -> Subject.Kind.BIND.named(fault.bind.mount().id())).toList()));
+                .about(faults.stream().map(BindFault::subject).toList()));
+    }
+
+    /// A mail lists its news by subjects, and the operator has to restart the unit.
+    private Subject subject() {
+        var namespace = bind.namespace();
+        boolean hasUnit = !namespace.process().isEmpty() && namespace.cgroup().matches("[\\w@.-]{1,80}[.](service|scope)");
+        return Subject.Kind.BIND.named(bind.mount().id() + (hasUnit ? " of " + namespace.cgroup() : ""));
     }
 
     String text() {

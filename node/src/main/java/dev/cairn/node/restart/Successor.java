@@ -71,7 +71,8 @@ public record Successor(List<String> program, Map<String, String> environment, S
         var said = result.output();
         state.store(log.getFileName().toString(), said);
         if (result.late()) {
-            throw new IOException("the installed version has not started within %d s; see %s".formatted(CHECKED_WITHIN.toSeconds(), log));
+            throw new IOException("the installed version has not started within %d s; %s".formatted(CHECKED_WITHIN.toSeconds(),
+                    said.isBlank() ? "try again when the machine is less busy" : "see " + log));
         }
         if (result.code() != 0 || !said.contains(AGREED)) {
             var why = said.contains(CHECK) ? "it is older than 0.4"

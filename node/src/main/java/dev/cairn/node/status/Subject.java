@@ -31,7 +31,7 @@ public record Subject(Kind kind, String name, String node, Cause cause) {
         DISK,
         /// A drive, by its serial number.
         SERIAL,
-        /// By its id in the kernel's mount table.
+        /// By its id in the kernel's mount table, and the unit that has it.
         BIND,
         /// By its time.
         CRASH,

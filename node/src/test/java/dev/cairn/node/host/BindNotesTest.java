@@ -6,6 +6,8 @@ import dev.cairn.linux.MountNamespaces;
 import dev.cairn.linux.MountNamespaces.Namespace;
 import dev.cairn.linux.MountTable;
 import dev.cairn.linux.MountTable.Entry;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Subject;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -111,6 +113,8 @@ class BindNotesTest {
         look("", false);
         assertThat(remount(COPY)).containsExactly(LOST + "the mount at /archive/");
         assertThat(restored).containsExactly("ro");
+        assertThat(BindFault.condition(Condition.Name.RESTRICTIONS_LOST, "lost", notes.losses(tables(COPY), live()))
+                .flatMap(found -> found.subjects().stream()).map(Subject::label)).containsExactly("bind 12 of nginx.service");
     }
 
     @Test
