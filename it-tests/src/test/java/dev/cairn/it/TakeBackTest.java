@@ -149,7 +149,8 @@ class TakeBackTest extends OnTwoMounts {
         assertThat(cairn(a, "snapshot", "delete", "--dry-run", "one", "three", b.toString()).orFail().out()).contains("they free 0");
         assertThat(cairn(a, "snapshot", "delete", "--dry-run", "%two", "three").orFail().out()).contains("they free 3M of data");
         cairn(b, "snapshot", "hold", "two").orFail();
-        assertThat(cairn(a, "snapshot", "delete", "one%three").err()).contains("nothing has been deleted", "cairn snapshot release two");
+        assertThat(cairn(a, "snapshot", "delete", "one%three").err())
+                .contains("would free 3M of data", "nothing has been deleted", "cairn snapshot release two");
         cairn(b, "snapshot", "release", "two").orFail();
         assertThat(cairn(a, "snapshot", "delete", "one%three").orFail().out()).contains("deleted snapshot one", "deleted snapshot three");
     }

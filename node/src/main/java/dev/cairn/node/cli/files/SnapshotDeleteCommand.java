@@ -100,17 +100,19 @@ final class SnapshotDeleteCommand extends VolumeCommand.AtPath {
 
     private void deleteSeveral(Path mount, List<SnapshotInfo> all, BitSet chosen) {
         var result = SnapshotsDeleted.newBuilder().addAllSnapshots(chosen.stream().mapToObj(all::get).toList());
+        chosen.stream().forEach(at -> addFreed(mount, all.get(chosen.previousClearBit(at) + 1), all.get(at), result));
+        var freed = sizes(result.getFreedDataBlocks(), result.getFreedMetadataBlocks());
         boolean compliance = statVolume(mount).getCompliance();
         for (var one : result.getSnapshotsList()) {
             var refusal = SnapshotTable.againstDeleting(one.getName(), Optional.of(one), force, compliance, Instant.now().getEpochSecond());
             if (refusal.isPresent()) {
-                throw new CommandFailure("nothing has been deleted, because " + refusal.get());
+                throw new CommandFailure("together they would free %s, but nothing has been deleted, because %s"
+                        .formatted(freed, refusal.get()));
             }
         }
-        chosen.stream().forEach(at -> addFreed(mount, all.get(chosen.previousClearBit(at) + 1), all.get(at), result));
         if (!json) {
             result.getSnapshotsList().forEach(one -> SnapshotCommand.announceDeletion(this, one));
-            print("together they free %s", sizes(result.getFreedDataBlocks(), result.getFreedMetadataBlocks()));
+            print("together they free %s", freed);
         }
         if (!dryRun.stops(this)) {
             for (var one : result.getSnapshotsList()) {
