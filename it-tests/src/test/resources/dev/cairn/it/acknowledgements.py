@@ -59,10 +59,13 @@ class Client:
                 self.link = self.link or self.connect()
                 return call(*arguments)
             except Exception as error:
-                if time.monotonic() > end or not (self.is_broken(error) or re.search('NFS4ERR_(GRACE|DELAY)', str(error))):
+                is_transient = re.search('NFS4ERR_(GRACE|DELAY|EXPIRED|STALE_CLIENTID)', str(error))
+                if time.monotonic() > end or not (self.is_broken(error) or is_transient):
                     raise
                 if self.is_broken(error):
                     self.disconnect(error)
+                elif re.search('EXPIRED|STALE_CLIENTID', str(error)):
+                    self.link = None
                 time.sleep(0.5)
 
     def disconnect(self, error):
@@ -281,9 +284,10 @@ def node_pid():
     return int(sh('systemctl show -P MainPID cairn-archive'))
 
 
-def work(clients, seed):
+def work(clients, seed, each_step=lambda: None):
     dice = random.Random(seed)
     for _ in range(100):
+        each_step()
         client = dice.choice(clients)
         client.step(dice.choice(client.kinds))
 
@@ -296,8 +300,9 @@ def play(fault, seed):
     writers = [Smb(seed + 'a'), Nfs(seed + 'a'), Nfs(seed + 'b')]
     for writer in writers:
         writer.save('draft')
-    drafts = [(writer.open(writer.path('draft')), writer.contents()) for writer in writers]
-    work(clients, seed)
+    drafts = [(writer.insist(writer.open, writer.path('draft')), writer.contents()) for writer in writers]
+    # libnfs renews its lease only by using a file.
+    work(clients, seed, lambda: [writers[nfs].link.read(drafts[nfs][0]) for nfs in (1, 2)])
     for writer, draft in zip(writers, drafts, strict=True):
         writer.write(*draft)
     with strike(fault, node), ThreadPoolExecutor(8) as threads:

@@ -17,8 +17,8 @@ import java.util.function.Consumer;
 /// Everything that can happen to a [MountCore]: what its users ask, what the server says,
 /// and the end of what a [MountEffect] has begun.
 public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEvent.FindUsers, MountEvent.FileLocking, MountEvent.Ask,
-        MountEvent.Tell, MountEvent.StopWaiting, MountEvent.Cancel, MountEvent.Stop, MountEvent.Start, MountEvent.Connected, MountEvent.Heard,
-        MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.FromAllocator,
+        MountEvent.Tell, MountEvent.StopWaiting, MountEvent.Cancel, MountEvent.Stop, MountEvent.Start, MountEvent.Connected,
+        MountEvent.Heard, MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.FromAllocator,
         MountEvent.CopyEnded, MountEvent.Resume, MountEvent.Broken, MountEvent.HoldChanges, MountEvent.ListFileLocks {
     /// Commits everything done so far (fsync, sync, umount). `done` is called once, with null or the error, when all of it is durable.
     record Commit(Consumer<Errno> done) implements MountEvent {}
