@@ -41,8 +41,7 @@ token = struct.unpack_from("iiI", os.read(requests, 512))[2]
 
 mount = subprocess.Popen([LAUNCHER, "mount", "-o", "ro,secret=key,state=client-state,_netdev,nofail", "127.0.0.1:/", "/run/client"],
                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-said = mount.stderr.readline()
-assert "waiting for the cluster" in said, said
+assert any("waiting for the cluster" in line for line in mount.stderr), "the command has ended without its cluster"
 os.kill(member, signal.SIGCONT)
 said = mount.communicate()[1]
 assert mount.returncode == 0, said

@@ -149,7 +149,8 @@ final class Plan {
             return WHOLE_SYSTEM + ".posix";
         }
         if (type.tags().contains(EMBEDDED) && !type.tags().contains(EXCLUSIVE)) {
-            return WHOLE_SYSTEM + "." + EMBEDDED;
+            // One job for all would come close to the time limit of a job.
+            return WHOLE_SYSTEM + "." + EMBEDDED + (type.simpleName().startsWith("Mirror") ? "-mirrors" : "");
         }
         boolean slow = type.tags().contains(SLOW);
         if (type.tags().contains(BACKGROUND)) {
