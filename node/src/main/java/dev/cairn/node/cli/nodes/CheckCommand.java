@@ -12,6 +12,7 @@ import dev.cairn.node.member.DiskServer;
 import dev.cairn.node.member.MemberFile;
 import dev.cairn.node.stopped.CheckedVolume;
 import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.CommandRecord;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -59,6 +60,14 @@ final class CheckCommand extends StateCommand.Printing {
     @Option(names = "--serve", description = "Serve this machine's disks to a check, a repair or a rescue mount on another machine of the stopped cluster.")
     boolean serve;
 
+    private boolean hasRepaired;
+
+    /// A preview leaves the state directory as it is.
+    @Override
+    protected void record(CommandRecord command) {
+        if (hasRepaired) super.record(command);
+    }
+
     @Override
     public void run() throws IOException {
         if (serve) {
@@ -69,7 +78,7 @@ final class CheckCommand extends StateCommand.Printing {
             if (where.size() == 1 || where.isEmpty() && state().nodeAlive())
                 throw new CommandFailure("a repair needs a stopped volume: unmount it on every machine, then run "
                         + (where.isEmpty() ? "'cairn check --repair --state STATE'" : "'cairn check --repair META DATA'"));
-            new RepairRun(this).run();
+            hasRepaired = new RepairRun(this).run();
             return;
         }
         if (yes || withoutTiers || olderPermissions || scratch != null) throw usage("--yes, --without-tiers, --older-permissions and --scratch go with --repair");

@@ -34,7 +34,8 @@ final class RepairRun {
         this.command = command;
     }
 
-    void run() throws IOException {
+    /// Returns whether the volume has been changed.
+    boolean run() throws IOException {
         // A damaged block is a line of the report; the parts below would warn of it as well.
         LogSetup.level(NodeConfig.LogLevel.ERROR);
         NodeConfig.Volume volume = command.volume(command.where);
@@ -51,6 +52,7 @@ final class RepairRun {
             command.printCounts(report);
         }
         command.failIf(report.getProblemCount() > 0);
+        return report.getRepair().getApplied();
     }
 
     private static boolean isConfirmed() {
