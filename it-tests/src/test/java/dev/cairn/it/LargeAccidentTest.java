@@ -22,7 +22,7 @@ import org.junit.jupiter.api.Test;
 class LargeAccidentTest {
     private static final int FULL_PERCENT = 85;
     private static final int PHOTOS = 20;
-    private static final Pattern PRINTED_RESTORE = Pattern.compile("'cairn (snapshot restore [^']+)'");
+    private static final Pattern PRINTED_RESTORE = Pattern.compile("'\\S*cairn (snapshot restore [^']+)'");
     private ProductionSite site;
     private Path mirror;
 

@@ -148,6 +148,7 @@ class TakeBackTest extends OnTwoMounts {
         shell(": >file");
         assertThat(cairn(a, "snapshot", "delete", "--dry-run", "one", "three", b.toString()).orFail().out()).contains("they free 0");
         assertThat(cairn(a, "snapshot", "delete", "--dry-run", "%two", "three").orFail().out()).contains("they free 3M of data");
+        assertThat(cairn(a.resolve(".snapshots"), "snapshot", "delete", "--dry-run", "one", "two").err()).contains("two is taken for");
         cairn(b, "snapshot", "hold", "two").orFail();
         assertThat(cairn(a, "snapshot", "delete", "one%three").err())
                 .contains("would free 3M of data", "nothing has been deleted", "cairn snapshot release two");

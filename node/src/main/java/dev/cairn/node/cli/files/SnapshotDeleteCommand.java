@@ -51,6 +51,10 @@ final class SnapshotDeleteCommand extends VolumeCommand.AtPath {
         }
         words.addFirst(name);
         var all = snapshots(mount).getSnapshotsList();
+        if (words.size() == further.size() && all.stream().anyMatch(one -> one.getName().equals(further.getLast().toString()))) {
+            progress().warn("%s is taken for the mount, and not for a snapshot; to delete that snapshot too, add . to the command"
+                    .formatted(further.getLast()));
+        }
         if (words.size() == 1 && !name.contains("%")) {
             deleteOne(mount, all.stream().filter(one -> one.getName().equals(name)).findFirst());
         } else {
