@@ -21,7 +21,7 @@ class DeadDiskTest {
 
     @Test
     void the_operator_is_told_and_protection_returns_in_the_time_that_the_bytes_need() throws IOException {
-        try (var site = ProductionSite.start()) {
+        try (var site = ProductionSite.startWithClients()) {
             var machine = site.machines().getLast();
             machine.cairn("snapshot", "schedule", "--hourly", 1, "--daily", 7, machine.mount).orFail();
             // Without a limit, the whole rebuild could fall between two looks at the status.

@@ -77,12 +77,23 @@ public final class ProductionSite extends OwnedNodes {
 
     /// The same for a test that needs more room.
     public static ProductionSite startFilledTo(int fullPercent) throws IOException {
+        return make(fullPercent, false);
+    }
+
+    /// The same with [SiteClients], which take three more JVMs.
+    public static ProductionSite startWithClients() throws IOException {
+        return make(FULL_PERCENT, true);
+    }
+
+    private static ProductionSite make(int fullPercent, boolean hasClients) throws IOException {
         assumePossible();
         var site = new ProductionSite();
         try {
             site.makeVolume();
             site.age(fullPercent);
-            site.clients.start();
+            if (hasClients) {
+                site.clients.start();
+            }
             site.goLive();
             return site;
         } catch (IOException | RuntimeException | Error e) {
@@ -163,7 +174,7 @@ public final class ProductionSite extends OwnedNodes {
         order("scrub", "schedule", "--days", 7, mount());
         advance(COPY_DUE_AFTER);
         startAgent();
-        awaitTier("the copies of all files", tier -> tier.getCopiedFiles() > agedFiles.size() + documents.size());
+        awaitTier("the copies of all files", tier -> tier.getCopiedFiles() > agedFiles.size() + documents.size() + clients.fileCount());
         awaitTier("the first restore point", tier -> hasPointSince(tier, now().truncatedTo(ChronoUnit.DAYS)));
         await("the release of the unused file", () -> assertThat(order("find", mount(), "-offline")).contains(OFFLINE_FILE));
         program = new LightProgram(Files.createDirectory(mount().resolve("program")));

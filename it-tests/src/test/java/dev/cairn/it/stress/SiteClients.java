@@ -52,6 +52,10 @@ final class SiteClients {
         }
     }
 
+    int fileCount() {
+        return machines.isEmpty() ? 0 : 1;
+    }
+
     void assertNoError() throws IOException {
         if (!programs.stream().allMatch(Process::isAlive)) {
             throw new AssertionError("a client's program has ended: " + Files.readString(log));
