@@ -103,7 +103,7 @@ class StoppedClusterTest {
         a.kill();
 
         assertThat(run(b, "check").orFail().out()).contains("cannot be reached", "no problems");
-        assertThat(run(b, "upgrade").orFail().out()).contains("the newest");
+        assertThat(run(b, "upgrade").orFail().out()).contains("has format 4 already");
         assertThat(run(b, "secret").orFail().out().strip()).isEqualTo(a.state.secret().toString());
         repairABlockThatIsBadInAllCopies();
         bringAllDisksIntoOneMachine();

@@ -37,7 +37,7 @@ final class CommandIndex {
                     entry("secret", "Prints or changes the volume's secret", "--new --dry-run /archive"),
                     entry("notify", "Sends a test of the messages about problems", "--test /archive"),
                     entry("restart", "Restarts the node with the installed version, and keeps the mount", "/archive"),
-                    entry("upgrade", "Raises the volume's format to the newest", "/archive")),
+                    entry("upgrade", "Raises the volume's format", "/archive")),
             section("Files",
                     entry("changes", "Lists what was created, changed, renamed and deleted", "--since 0 /archive"),
                     entry("find", "Finds files as find(1) does, inside the volume", "/archive -name '*.tif' -mtime -2"),

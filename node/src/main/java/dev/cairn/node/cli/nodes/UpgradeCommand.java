@@ -22,7 +22,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "upgrade",
-        description = {"Raises a volume's format to the newest. Older versions of Cairn cannot use the volume afterwards.", "",
+        description = {"Raises a volume's format. Older versions of Cairn cannot use the volume afterwards.", "",
             "First restart every node with this version, one at a time. Then run this command once, while the volume is mounted",
             "or while all its nodes are stopped. It can be interrupted and repeated. The metadata gets a second copy, which takes half",
             "of its device, if at most a quarter of that is in use."})
@@ -54,7 +54,7 @@ final class UpgradeCommand extends StateCommand.Printing {
         }
         boolean same = raised.getFormat() == raised.getFormatBefore();
         if (same) {
-            print("the volume has format %d, the newest", raised.getFormat());
+            print("the volume has format %d already", raised.getFormat());
         } else {
             print("the volume had format %d and has format %d now", raised.getFormatBefore(), raised.getFormat());
         }
