@@ -66,8 +66,8 @@ final class RestoredFiles {
             }
         });
         long wantedBytes = neededBytes + StagingArea.RESERVE_BYTES - target.staging.stagedBytes();
-        var snapshot = sample.isEmpty() || (countsOnlyNew && target.volume.awaitFree(wantedBytes)) ? null : bestSnapshot();
-        if (snapshot == null) {
+        var snapshot = sample.isEmpty() ? null : bestSnapshot();
+        if (snapshot == null || (countsOnlyNew && target.volume.awaitFree(wantedBytes))) {
             return null;
         }
         try (var saved = target.in(snapshot, "")) {
