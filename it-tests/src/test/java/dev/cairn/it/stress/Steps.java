@@ -44,7 +44,6 @@ final class Steps {
             new Kind("range-locks", 5, LockSteps::rangeLocks),
             new Kind("counter", 2, LockSteps::counter),
             new Kind("snapshot-restore", 3, SnapshotSteps::restore),
-            new Kind("take-back", 3, SnapshotSteps::takeBack),
             new Kind("retain", 6, RetentionSteps::retain),
             new Kind("end-retention", 6, RetentionSteps::end),
             new Kind("snapshot", 8, SnapshotSteps::create),
@@ -102,8 +101,9 @@ final class Steps {
             // These need much free space.
             "large-file", "copies", "add-or-remove-device");
 
-    /// They cost a node's start each, so a whole round has them only in the long form.
-    private static final List<Kind> RESTARTS = List.of(
+    /// A whole round has these only in the long form. A restart costs a node's start, and `take-back` ends the default format.
+    private static final List<Kind> OPTIONAL = List.of(
+            new Kind("take-back", 3, SnapshotSteps::takeBack),
             new Kind("restart", 1, RestartSteps::between),
             new Kind("restart-during", 4, RestartSteps::during));
 
@@ -129,8 +129,8 @@ final class Steps {
 
     /// @param names separated by commas; a name after `-` is left out of all kinds; null: all kinds
     static List<Kind> named(String names, Nodes nodes) {
-        boolean restarts = names != null || System.getProperty("cairn.long") != null;
-        var possible = all().stream().filter(kind -> isPossible(kind, nodes)).filter(kind -> restarts || !RESTARTS.contains(kind)).toList();
+        boolean optional = names != null || System.getProperty("cairn.long") != null;
+        var possible = all().stream().filter(kind -> isPossible(kind, nodes)).filter(kind -> optional || !OPTIONAL.contains(kind)).toList();
         if (names == null) return possible;
         boolean without = names.startsWith("-");
         var named = Stream.of(names.substring(without ? 1 : 0).split(",")).map(Steps::kind).toList();
@@ -157,7 +157,7 @@ final class Steps {
     }
 
     private static List<Kind> all() {
-        return Stream.of(ALL, OF_CLUSTER, OF_SITE, RESTARTS).flatMap(List::stream).toList();
+        return Stream.of(ALL, OF_CLUSTER, OF_SITE, OPTIONAL).flatMap(List::stream).toList();
     }
 
     static List<Kind> common() {

@@ -47,6 +47,11 @@ class StressTest {
     }
 
     @Test
+    void two_mounts_take_blocks_back() throws Exception {
+        playShort(() -> new PairNodes(1, 1), List.of("take-back", "pause"));
+    }
+
+    @Test
     void three_machines_with_their_own_disks() throws Exception {
         play(OwnedNodes::new, Steps.quickOnCluster());
     }
