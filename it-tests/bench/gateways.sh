@@ -1,6 +1,6 @@
 #!/bin/bash
 # The rates of SMB, NFS and S3 with and without the mount option gateway, on one machine that the guides have set up.
-# The option changes in the order on, off, off, on. Each line is the median of five runs, after one run that warms the node up.
+# The option changes in the order on, off, off, on. Each line is the median of three runs, after one run that warms the node up.
 #
 #   gateways.sh [VERSITYGW]        as root, with the packages of GatewaysTest
 set -eu

@@ -11,7 +11,7 @@ from acknowledgements import S3, WITH_S3, Nfs, Smb, start_gateways
 from gateways import sh
 
 MIB = os.urandom(1 << 20)
-LARGE_MIB, SMALL_FILES = 256, 100
+LARGE_MIB, SMALL_FILES = 256, 50
 COMMIT, GETFH, LOOKUP, PUTFH, PUTROOTFH, WRITE = 5, 10, 15, 22, 24, 38
 # The tests' nodes do without the optimising compiler.
 del os.environ['CAIRN_HEAP']
@@ -26,7 +26,7 @@ def set_up():
 
 def rate(amount, action):
     rates = []
-    for run in range(6):
+    for run in range(4):
         began = time.monotonic()
         action(run)
         rates.append(amount / (time.monotonic() - began))
