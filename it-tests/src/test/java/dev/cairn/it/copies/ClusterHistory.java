@@ -349,6 +349,9 @@ class ClusterHistory extends World {
     void removeThePartnerOfARottenDisk(Set<Integer> archived, Runnable meanwhile) {
         int chosen = any(List.copyOf(archived));
         var holders = new ArrayList<>(disks.stream().filter(disk -> IntStream.of(disk.cached).anyMatch(cell -> cell == chosen)).toList());
+        if (holders.size() < 2) {
+            throw new AssertionError("only %s has the block that is to rot".formatted(holders));
+        }
         Collections.shuffle(holders, random);
         var rotten = holders.getFirst();
         var partner = holders.getLast();

@@ -289,6 +289,8 @@ final class RestoreHistory extends ClusterHistory {
             restore(machine, "source", path).restoreAs(path);
             machine.program.delete(path);
         });
+        // A disk may have been out during the write, and nothing saves a block whose only replica rots.
+        awaitRepair("repair does not end", this::isAtRest);
         holdsPasses = true;
         removeThePartnerOfARottenDisk(new TreeSet<>(ledger.snapshots.get("source").get(path)), () -> {
             awaitRepair("no verification begins", () -> heldPasses > 0);
