@@ -69,6 +69,7 @@ class LastingKnowledgeTest {
             Files.delete(server.mount.resolve("film"));
             Scratch.eventually(() -> assertThat(server.status()).doesNotContain("data-damaged"));
             startsAScrubForDamageThatWasNotListed(server);
+            recordsARestoreThatUpgradesAsOneCommand(server);
         }
     }
 
@@ -87,6 +88,14 @@ class LastingKnowledgeTest {
         TestVolume.shell("setfattr -n cairn.hide.findings.gone -v 0x%s '%s'".formatted(findings, server.mount)).orFail();
         Scratch.eventually(() -> assertThat(server.cairn("scrub", "status", server.mount).out()).contains("finished"));
         Scratch.eventually(() -> assertThat(server.status()).doesNotContain("damage-unlisted"));
+    }
+
+    private static void recordsARestoreThatUpgradesAsOneCommand(OwnedCluster.Machine server) throws IOException {
+        server.cairn("snapshot", "create", "tuesday", server.mount).orFail();
+        var file = Files.writeString(server.mount.resolve("held"), "overwritten");
+        server.cairn("snapshot", "restore", "--upgrade", "tuesday", file).orFail();
+        Scratch.eventually(() -> assertThat(events(server)).containsOnlyOnce("ran cairn snapshot restore --upgrade tuesday")
+                .doesNotContain("ran cairn upgrade"));
     }
 
     private static String events(OwnedCluster.Machine machine) {

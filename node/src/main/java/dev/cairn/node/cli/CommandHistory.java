@@ -55,7 +55,7 @@ public final class CommandHistory {
     /// A command that another one runs is a part of that one.
     static void run(Cairn.Subcommand command) throws Exception {
         var outer = RUNNING.get();
-        var record = describe(command.spec, command.environment().variables());
+        var record = outer != null ? outer : describe(command.spec, command.environment().variables());
         RUNNING.set(record);
         try {
             command.run();
