@@ -170,7 +170,7 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
             var returning = ReturningText.clauses(space().orElse(server.space()));
             found.add(new Condition(Name.DATA_LOW, "the data device is full" + heldBySnapshots(server.space().getData())
                     + returning.stream().map("; "::concat).collect(Collectors.joining())
-                    + (server.dataComes() ? "; a tier agent is freeing blocks, and writers wait for them" : "")));
+                    + (server.dataComes() ? waitForTier(server.space()) : "")));
         }
         if (!server.exceeded().isEmpty()) {
             found.add(new Condition(Name.LIMIT_EXCEEDED, server.exceeded().getFirst().what()
@@ -178,6 +178,11 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                     .about(server.exceeded().stream().map(excess -> Subject.Kind.QUOTA.named(excess.total().text())).toList()));
         }
         found.addAll(ofArchive(server.archive().agents(), server.archive().longestWaitWithSecret()));
+    }
+
+    static String waitForTier(SpaceReport space) {
+        return space.getSnapshotCount() == 0 ? "; a tier agent is freeing blocks, and writers wait for them"
+                : "; writers wait for a tier agent, but that can free only blocks that no snapshot has";
     }
 
     static Optional<Condition> ofHeap(SpaceReport space, long heapBytes) {
