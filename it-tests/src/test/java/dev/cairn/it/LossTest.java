@@ -45,10 +45,20 @@ class LossTest extends OnTwoMounts {
         lose(mounts.a);
     }
 
-    private static void lose(TwoMounts.Side side) {
+    static void lose(TwoMounts.Side side) {
         long rid = side.client.status().rid();
         side.client.submit(new MountEvent.WritesLost(new WritesLostException("the disk lost power")));
         await().atMost(SOON).until(() -> side.client.status().rid() != rid && side.client.status().serving());
+    }
+
+    /// Leaves a report for the next `cairn sync`.
+    static void loseChange(TwoMounts.Side side) throws Exception {
+        Trickle.spendEarlyCommits(side.at);
+        await().atMost(SOON).until(() -> {
+            Files.writeString(side.at.resolve("lost"), "lost");
+            lose(side);
+            return side.session.losses().recent().isPresent();
+        });
     }
 
     private Path synced(String name, String contents) throws IOException {

@@ -199,6 +199,43 @@ class MirrorMishapsTest {
         assertThat(pull("--resync").getContentBytes()).isZero();
     }
 
+    @Test
+    void earlier_losses_at_both_sites_stop_no_pull_and_are_left_for_the_next_sync() throws Exception {
+        LossTest.loseChange(sites.sourceMounts().a);
+        LossTest.loseChange(sites.targetMounts().a);
+
+        pull();
+        assertThat(List.of(sites.source, sites.target)).allMatch(mount -> sites.cairn("sync", mount).err().contains("were lost"));
+    }
+
+    @Test
+    void pulls_go_on_beside_held_snapshots_and_delete_them_after_their_release() throws IOException {
+        pull("--name", "far", "--keep-last", "1", "--keep-daily", "0");
+        var held = List.of(TwoSites.snapshots(sites.source, "mirror-").getFirst(), TwoSites.snapshots(sites.target, "pulled-").getFirst());
+        held.forEach(one -> sites.cairn("snapshot", "hold", one.getFileName(), one.getParent().getParent()).orFail());
+        for (int round = 0; round < 2; round++) {
+            sites.shell("echo more >>source/docs/notes");
+            assertThat(pull().getComparedAll()).isFalse();
+        }
+        assertThat(TwoSites.snapshots(sites.source, "")).hasSize(2).contains(held.getFirst());
+        assertThat(TwoSites.snapshots(sites.target, "")).hasSize(2).contains(held.getLast());
+
+        held.forEach(one -> sites.cairn("snapshot", "release", one.getFileName(), one.getParent().getParent()).orFail());
+        pull();
+        assertThat(TwoSites.snapshots(sites.source, "")).hasSize(1);
+        assertThat(TwoSites.snapshots(sites.target, "")).hasSize(1);
+    }
+
+    @Test
+    void the_dry_run_of_a_promotion_says_what_its_restore_needs() throws IOException {
+        var good = pull().getSnapshot();
+        sites.shell("echo junk 1<>source/films/1");
+        pull();
+
+        assertThat(sites.cairn("mirror", "promote", "--dry-run", "--snapshot", good, mirror).orFail().out())
+                .contains("take back 2M", "of metadata").doesNotContain("films/1");
+    }
+
     private TestVolume.Ran limit(String tree) {
         return sites.cairn("quota", "set", "--tree", tree, "--size", "50M", sites.target);
     }

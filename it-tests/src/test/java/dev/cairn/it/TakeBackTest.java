@@ -1,18 +1,28 @@
 package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.util.JsonFormat;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.MapExtentsReply;
+import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.SnapshotRestored;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.ScratchFile;
+import dev.cairn.trees.restore.RestoreExecutor;
+import dev.cairn.trees.restore.RestorePlan;
+import dev.cairn.trees.restore.RestorePlanner;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
 /// Root's restores through the kernel, on a volume of 256 MiB that has no room for a second copy.
@@ -130,6 +140,131 @@ class TakeBackTest extends OnTwoMounts {
         awaitForecast("good t", 0);
         restore("good t");
         assertAsIn("good");
+    }
+
+    @Test
+    void an_undo_brings_back_the_name_that_a_reader_has_kept_missing() throws IOException {
+        overwritePartly();
+        leaveFree(8);
+        try (var _ = Files.newInputStream(b.resolve("t/file"))) {
+            assertThat(cairn(a, "snapshot", "restore", "good", "t").err()).contains("newer version open");
+        }
+        var before = shell("cd .snapshots; ls -d before-restore-*").strip();
+        restore("--undo good " + before + " t");
+        assertAsIn(before);
+    }
+
+    private void overwritePartly() {
+        shell("mkdir t; head -c 16M /dev/urandom >t/file");
+        cairn(a, "snapshot", "create", "good").orFail();
+        shell("echo junk 1<>t/file; sync t/file");
+    }
+
+    @Test
+    void the_refusal_for_overwritten_and_renamed_files_names_the_option_that_helps() throws IOException {
+        overwritePartly();
+        shell("mv t/file t/file.locked");
+        leaveFree(8);
+        assertThat(cairn(a, "snapshot", "restore", "good", "t").err()).contains("nothing has been changed", "--delete");
+
+        var restored = restore("--delete good t");
+        assertThat(restored.getCopiedBytes()).isZero();
+        assertAsIn("good");
+        cairn(a, restored.getUndoArgumentsList().toArray(String[]::new)).orFail();
+        assertAsIn(restored.getUndoSnapshot());
+    }
+
+    @Test
+    void a_restore_waits_for_the_blocks_of_files_that_are_still_being_freed() throws IOException {
+        overwritePartly();
+        leaveFree(8);
+        shell("exec 3<../b/t/file; rm -r ../b/t; sleep 2 >/dev/null 2>&1 &");
+
+        assertThat(restore("good t").getCopiedBytes()).isZero();
+        assertAsIn("good");
+    }
+
+    @Test
+    void an_earlier_loss_does_not_stop_a_restore_and_is_left_for_the_next_sync() throws Exception {
+        overwritePartly();
+        LossTest.loseChange(mounts.a);
+
+        restore("good t");
+        assertAsIn("good");
+        assertThat(cairn(a, "sync", ".").err()).contains("were lost");
+    }
+
+    /// Restores `t`, and runs the action whenever a temporary file has got contents.
+    private void restoreWatched(Runnable action) throws IOException {
+        var scope = new RestorePlan.Scope(a.resolve(".snapshots/good"), a, List.of(Path.of("t")), false, false);
+        try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch)) {
+            plan.takeBlocksBack();
+            new RestorePlanner(plan, false, () -> {}).plan();
+            new RestoreExecutor(plan, 0, new RestoreExecutor.Listener() {
+                @Override
+                public void done(RestoreStep step) {}
+
+                @Override
+                public void copied(long bytes) {
+                    action.run();
+                }
+
+                @Override
+                public void lacksRights(Path path) {}
+
+                @Override
+                public void failed(Path path, String why) {
+                    System.out.println(path + ": " + why);
+                }
+            }).run(a);
+        }
+    }
+
+    /// The loss takes the first file, which the restore has finished already.
+    @Test
+    void a_loss_stops_the_restore_although_another_sync_has_taken_its_report() throws Exception {
+        shell("mkdir t; echo 1 >t/one; echo 2 >t/two");
+        cairn(a, "snapshot", "create", "good").orFail();
+        shell("rm t/*; sync t");
+        Trickle.spendEarlyCommits(a);
+        var files = new AtomicInteger();
+
+        assertThatThrownBy(() -> restoreWatched(() -> {
+            if (files.incrementAndGet() == 2) {
+                LossTest.lose(mounts.a);
+                cairn(a, "sync", ".");
+            }
+        })).hasMessageContaining("may have lost changes");
+        restore("good t");
+        assertAsIn("good");
+    }
+
+    @Test
+    void partly_overwritten_files_wait_together_although_deleted_ones_lie_between_them() throws IOException {
+        shell("mkdir t; for n in {10..29}; do head -c 8K /dev/urandom >t/$n; done");
+        cairn(a, "snapshot", "create", "good").orFail();
+        shell("for n in {10..29..2}; do echo junk 1<>t/$n; rm t/$((n + 1)); done; sync t");
+        var temporaries = new ArrayList<Integer>();
+
+        restoreWatched(() -> temporaries.add(a.resolve("t").toFile().list((_, name) -> name.startsWith(".")).length));
+        assertThat(temporaries).contains(10);
+        assertAsIn("good");
+    }
+
+    /// The newest snapshot does not show the restored file, but would keep every block that an overwrite frees.
+    @Test
+    void overwriting_a_restored_file_leaves_the_last_reserve_to_files_that_no_snapshot_has() throws IOException {
+        shell("mkdir t; head -c 32M /dev/urandom >t/file");
+        cairn(a, "snapshot", "create", "good").orFail();
+        var sum = shell("md5sum <t/file; : >t/file");
+        assertThat(restore("good t").getCopiedBytes()).isZero();
+        shell("head -c 64K /dev/zero >young");
+        leaveFree(1);
+
+        assertThat(shell("cat /dev/zero >rest || sync .; dd if=/dev/zero of=t/file bs=1M count=32 conv=notrunc 2>&1 || sync ."))
+                .contains("No space left");
+        shell("head -c 64K /dev/urandom >../new; dd if=../new of=young bs=4K conv=notrunc,fsync; cmp ../new ../b/young");
+        assertThat(shell("md5sum <../b/.snapshots/good/t/file")).isEqualTo(sum);
     }
 
     @Test

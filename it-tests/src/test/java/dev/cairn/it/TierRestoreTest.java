@@ -76,6 +76,37 @@ class TierRestoreTest {
     }
 
     @Test
+    void each_tree_gets_a_quota_of_its_own_afterwards() throws Exception {
+        assumeTrue(Libc.effectiveUid() == 0 && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
+        var mount = Files.createDirectory(directory.resolve("mount"));
+        var other = Files.createDirectory(directory.resolve("other"));
+        try (var server = new S3Server(directory.resolve("server"))) {
+            Object project;
+            try (var _ = new TwoMounts(mount, other)) {
+                var tier = TestTier.make(mount, server);
+                sh("cd \"$1\" && mkdir $(seq -f g%g 10) video $(seq -f g%g 11 30) && head -c 3M /dev/zero > video/film", mount);
+                OnTwoMounts.cairn(mount, "quota", "set", "--tree", "video", "--size", "5M").orFail();
+                project = Files.getAttribute(mount.resolve("video"), "unix:ino");
+                tier.agentRuns(true);
+            }
+            try (var _ = new TwoMounts(mount, other)) {
+                TestTier.make(mount, server);
+                restore(mount, "--volume", Long.toHexString(SimulatedVolume.FSID)).orFail();
+                var twin = sh("find \"$1\" -inum " + project + " -printf %P", mount);
+                assertThat(twin).as("the directory that has the tree's former inode number").startsWith("g");
+                OnTwoMounts.cairn(mount, "quota", "set", "--tree", twin, "--size", "2M").orFail();
+                OnTwoMounts.cairn(mount, "quota", "set", "--tree", "video", "--size", "5M").orFail();
+
+                assertThat(OnTwoMounts.cairn(mount, "quota", "list").orFail().out()).contains("/video", "/" + twin);
+                for (var tree : new String[] {twin, "video"}) {
+                    sh("head -c 1M /dev/zero > \"$1/fits\"", mount.resolve(tree));
+                    assertThat(sh("head -c 2M /dev/zero > \"$1/more\" || true", mount.resolve(tree))).contains("quota exceeded");
+                }
+            }
+        }
+    }
+
+    @Test
     void a_bucket_alone_brings_the_tree_back() throws Exception {
         assumeTrue(Libc.effectiveUid() == 0 && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
         var lost = Files.createDirectory(directory.resolve("lost"));

@@ -65,6 +65,10 @@ final class TwoSites implements AutoCloseable {
         volumes.forEach(mounts -> mounts.volume.grantsSnapshotLeases = false);
     }
 
+    TwoMounts sourceMounts() {
+        return volumes.getFirst();
+    }
+
     TwoMounts targetMounts() {
         return volumes.get(1);
     }

@@ -44,7 +44,7 @@ final class AdminOrders {
         } catch (Errno.Failure _) {
             // A loss, if there is one, is the better explanation.
         }
-        var why = call.request.calls.losses.takeForSync().orElse(failure);
+        var why = call.asked.getSyncMount().getKeepsReport() ? failure : call.request.calls.losses.takeForSync().orElse(failure);
         if (why != null) throw new AdminCall.Refusal(Errno.EIO, why);
     }
 

@@ -200,7 +200,7 @@ final class AdminQueries {
     static void statVolume(AdminCall call, AdminReply.Builder reply) {
         var settings = call.request.calls.settings;
         call.read(OperationKind.STATFS, tx -> reply.getStatVolumeBuilder().setFsid(settings.fsid()).setRid(settings.rid().getAsLong())
-                .setGateway(settings.isGateway()).setFormat(tx.format())
+                .setGateway(settings.isGateway()).setFormat(tx.format()).setLossCount(call.request.calls.losses.count())
                 .setCommittedSeq(call.asked.getStatVolume().getWithoutSeq() ? 0 : tx.horizon())
                 .setSpace(Attributes.space(tx, call.ino())).setCompliance(tx instanceof Tx live && live.compliance()));
     }

@@ -119,7 +119,7 @@ public final class Losses {
     }
 
     /// How often the mount has registered again.
-    long count() {
+    public long count() {
         return count.get();
     }
 

@@ -93,8 +93,6 @@ final class SnapshotSteps {
         CopySteps.makeWhole(run);
         SpaceSteps.makeRoom(run);
         int node = run.anyNode();
-        // The first sync after an eviction reports its loss, and a restore would stop at that report.
-        run.nodes.cairn(node, "sync");
         var file = run.side(node).resolve(run.newName());
         var bytes = run.anyBytes(3 * 4096 + run.anyLength(1 << 18));
         Descriptor.create(file, bytes);

@@ -16,10 +16,10 @@ import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.ScrubFindings;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.StatVolumeReply;
-import dev.cairn.proto.SyncMount;
 import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.trees.tree.FileHandle;
+import dev.cairn.trees.tree.LossGuard;
 import dev.cairn.trees.tree.TreePaths;
 import dev.cairn.util.Poll;
 import java.io.IOException;
@@ -40,24 +40,23 @@ public final class MirrorVolume implements AutoCloseable {
     final Path root;
     final FileHandle live;
     private final StatVolumeReply identity;
+    private final LossGuard losses;
 
     /// @param root the mount point
     public MirrorVolume(Path root) throws IOException {
         this.root = root;
         live = new FileHandle(root, Libc.O_RDONLY);
         identity = live.statVolume();
+        losses = new LossGuard(live);
     }
 
     long fsid() {
         return identity.getFsid();
     }
 
-    /// Makes all changes durable. It also fails after a loss of which another program's sync was told.
+    /// Makes all changes durable. It fails if some may have been lost since the volume was opened.
     void sync() throws IOException {
-        live.ask(AdminRequest.newBuilder().setSyncMount(SyncMount.getDefaultInstance()));
-        if (live.statVolume().getRid() != identity.getRid()) {
-            throw new IOException("the mount has registered anew, and may have lost changes: repeat the command");
-        }
+        losses.sync();
     }
 
     /// For a command that changes the volume, and for its dry run.

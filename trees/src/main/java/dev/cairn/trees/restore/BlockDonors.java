@@ -12,9 +12,9 @@ import dev.cairn.proto.MapExtentsReply;
 import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.SurveyBlocks;
-import dev.cairn.proto.SyncMount;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.items.Key;
+import dev.cairn.trees.tree.LossGuard;
 import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -35,6 +35,8 @@ final class BlockDonors {
     /// What the temporary files of killed restores will give, and what other files would if they were removed first.
     long temporaryBytes;
     long otherBytes;
+    /// What all unknown live files have, including those.
+    long wantedBytes;
 
     private final Path root;
     /// By its last block, the first block of each wanted extent that an unknown live file has.
@@ -61,6 +63,7 @@ final class BlockDonors {
             page.getSharedList().forEach(blocks -> step.setSharedBytes(step.getSharedBytes() + blocks.getCount() * BLOCK));
             page.getInUseList().forEach(blocks -> wanted.put(Keys.inode(blocks.getStart() + blocks.getCount() - 1),
                     ByteBuffer.allocate(Long.BYTES).putLong(blocks.getStart()).array()));
+            page.getInUseList().forEach(blocks -> wantedBytes += blocks.getCount() * BLOCK);
             question.setFirstBlock(page.getNextBlock());
         } while (question.getFirstBlock() != 0);
     }
@@ -120,7 +123,7 @@ final class BlockDonors {
     }
 
     /// Returns when the server knows that the removed donors have let go of their blocks, or when none of them makes progress.
-    void awaitFreed() throws IOException {
+    void awaitFreed(LossGuard losses) throws IOException {
         if (removed.ceiling(Key.MIN) == null) {
             return;
         }
@@ -131,7 +134,7 @@ final class BlockDonors {
             left = FREEING.until(this::blocksLeft, now -> now != seen);
         }
         removed.forEach(Key.MIN, Key.MAX, removed::remove);
-        FileContents.require(AdminIoctl.call(root, AdminRequest.newBuilder().setSyncMount(SyncMount.getDefaultInstance()).build()));
+        losses.sync();
     }
 
     private long blocksLeft() throws IOException {

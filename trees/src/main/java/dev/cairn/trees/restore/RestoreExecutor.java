@@ -15,6 +15,7 @@ import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.items.Key;
+import dev.cairn.trees.tree.LossGuard;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
@@ -24,6 +25,7 @@ import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayDeque;
+import java.util.Objects;
 import java.util.UUID;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
@@ -59,6 +61,10 @@ public final class RestoreExecutor {
         void run(RestoreStep step) throws IOException;
     }
 
+    private interface Check {
+        void run() throws IOException;
+    }
+
     /// A temporary file that lacks only the blocks of the removed file which it replaces.
     private record WaitingFile(RestoreStep step, Path temporary, HeldFile file, long takenBytes) {}
 
@@ -76,6 +82,7 @@ public final class RestoreExecutor {
     /// What the present step has taken back.
     private long takenBytes;
     private int guardFd;
+    private @Nullable LossGuard losses;
     private boolean hasFailed;
 
     /// @param undoNr a snapshot that was made after the plan, or 0
@@ -89,6 +96,8 @@ public final class RestoreExecutor {
         ownHashes = plan.scratch.get();
     }
 
+    /// Returns when the changes are durable.
+    ///
     /// @param readable any live directory that the caller can open
     public void run(Path readable) throws IOException {
         guardFd = Libc.open(FileNames.text(readable), Libc.O_RDONLY | Libc.O_CLOEXEC);
@@ -98,27 +107,53 @@ public final class RestoreExecutor {
                     .equals(Files.getAttribute(plan.live.root.path(), "unix:dev"))) {
                 throw new IOException(readable + " has been replaced since the plan: run the restore again");
             }
-            plan.forEach(step -> attempt(step, this::delete), step -> {
-                if (!mayJoinWaiting(step)) {
-                    finishWaiting();
-                }
-                takenBytes = 0;
-                // Without a snapshot, a file that could not be restored may have its last good copy under a newer name.
-                boolean keeps = step.getAction() == Action.DELETE && undoNr == 0 && hasFailed && !plan.removesFirst()
-                        && EntryNames.databaseOf(RestorePlan.name(step)).isEmpty();
-                if (keeps) {
-                    listener.done(step.toBuilder().setAction(Action.KEEP).build());
-                    leaveAlone(step);
-                } else if (needsOwnRemoval(step)) {
-                    attempt(step, this::beginReplacement);
-                } else if (attempt(step, this::perform)) {
-                    done(step);
-                }
-            });
+            losses = new LossGuard(request -> AdminIoctl.call(guardFd, plan.scope.root(), request.build()));
+            try {
+                plan.forEach(step -> attempt(step, this::delete), this::execute);
+            } finally {
+                finishWaiting();
+            }
+            orAbort(losses()::sync);
         } finally {
+            waiting.forEach(left -> left.file.close());
             Libc.close(guardFd);
+        }
+    }
+
+    private void execute(RestoreStep step) {
+        if (!mayJoinWaiting(step)) {
             finishWaiting();
         }
+        takenBytes = 0;
+        // Without a snapshot, a file that could not be restored may have its last good copy under a newer name.
+        boolean keeps = step.getAction() == Action.DELETE && undoNr == 0 && hasFailed && !plan.removesFirst()
+                && EntryNames.databaseOf(RestorePlan.name(step)).isEmpty();
+        if (keeps) {
+            listener.done(step.toBuilder().setAction(Action.KEEP).build());
+            leaveAlone(step);
+        } else if (needsOwnRemoval(step)) {
+            attempt(step, this::beginReplacement);
+        } else if (attempt(step, this::perform)) {
+            done(step);
+        }
+    }
+
+    private LossGuard losses() {
+        return Objects.requireNonNull(losses);
+    }
+
+    private static void orAbort(Check check) {
+        try {
+            check.run();
+        } catch (IOException e) {
+            throw new RestoreAborted("its last steps may not be durable; " + RestorePlan.reason(e));
+        }
+    }
+
+    /// A loss can leave the file with its size and with holes. It must not get the name then, where it would pass for restored.
+    private void complete(HeldFile saved, HeldFile temporary) throws IOException {
+        attributes.apply(saved, temporary);
+        orAbort(losses()::requireNoLoss);
     }
 
     private void done(RestoreStep step) {
@@ -139,7 +174,7 @@ public final class RestoreExecutor {
     /// All that needs a read or a free block is done before the live file goes.
     private void beginReplacement(RestoreStep step) throws IOException {
         if (waiting.isEmpty()) {
-            plan.donors.awaitFreed();
+            plan.donors.awaitFreed(losses());
         }
         var dir = plan.live.enter(step.getDir());
         var temporary = EntryNames.newTemporary(RestorePlan.name(step));
@@ -148,6 +183,7 @@ public final class RestoreExecutor {
             var file = dir.make(temporary, HeldFile.REGULAR, 0);
             try {
                 fill(saved, file, step.getIno());
+                orAbort(losses()::requireNoLoss);
                 remove(step, dir, null);
             } catch (IOException | RuntimeException e) {
                 file.close();
@@ -177,13 +213,16 @@ public final class RestoreExecutor {
         var name = RestorePlan.name(next.step);
         try (var _ = attributes.unlock(dir)) {
             try (var saved = saved(next.step)) {
-                plan.donors.awaitFreed();
+                plan.donors.awaitFreed(losses());
                 fill(saved, next.file, 0);
-                attributes.apply(saved, next.file);
+                complete(saved, next.file);
                 require(TreeCalls.rename(dir.path().resolve(next.temporary), dir.path().resolve(name), false));
                 plan.links.pair(saved, next.file, next.step.getDir(), name);
             } finally {
-                Files.deleteIfExists(dir.path().resolve(next.temporary));
+                // While the name is missing, only the temporary file tells an undo that the restore has removed it.
+                if (EntryNames.has(dir, name)) {
+                    Files.deleteIfExists(dir.path().resolve(next.temporary));
+                }
             }
         }
     }
@@ -307,10 +346,10 @@ public final class RestoreExecutor {
                 file.link(dir, temporary);
             } else {
                 if (type == HeldFile.REGULAR) {
-                    plan.donors.awaitFreed();
+                    plan.donors.awaitFreed(losses());
                     fill(saved, file, 0);
                 }
-                attributes.apply(saved, file);
+                complete(saved, file);
             }
             if (step.getAction() == Action.REPLACE && !plan.removesFirst()) {
                 remove(step, dir, temporary);

@@ -47,8 +47,9 @@ public final class RestorePlan implements AutoCloseable {
     }
 
     /// In the order of execution. EMPTIED deletes the directories from which TREE has moved something back. The logs of databases come
-    /// after FILES, so that they can stay if their database does.
-    enum Phase { PROBLEMS, TREE, FILES, LOGS, NEWER, EMPTIED, FINISH }
+    /// after FILES, so that they can stay if their database does. OVERLAPS has the partly overwritten files, which
+    /// can wait for their blocks together only if no other step lies between them.
+    enum Phase { PROBLEMS, TREE, FILES, OVERLAPS, LOGS, NEWER, EMPTIED, FINISH }
 
     final Scope scope;
     final FileLocations saved;
@@ -114,6 +115,11 @@ public final class RestorePlan implements AutoCloseable {
         return donors.temporaryBytes + (removesFirst ? donors.otherBytes : 0);
     }
 
+    /// How much has to be copied because files that the plan does not remove have the blocks, or deleted ones that are not freed yet.
+    public long occupiedBytes() {
+        return donors.wantedBytes - donors.temporaryBytes - donors.otherBytes;
+    }
+
     /// For a quota or a volume that has no room for two versions: what is deleted or replaced goes before any file is made.
     public void removeFirst() {
         removesFirst = true;
@@ -130,8 +136,8 @@ public final class RestorePlan implements AutoCloseable {
             return;
         }
         forEach(_ -> true, visitor, Phase.PROBLEMS);
-        forEach(step -> step.getAction() == Action.REPLACE, earlyRemoval, Phase.FILES, Phase.LOGS);
-        forEach(_ -> true, visitor, Phase.NEWER, Phase.TREE, Phase.EMPTIED, Phase.FILES, Phase.LOGS, Phase.FINISH);
+        forEach(step -> step.getAction() == Action.REPLACE, earlyRemoval, Phase.FILES, Phase.OVERLAPS, Phase.LOGS);
+        forEach(_ -> true, visitor, Phase.NEWER, Phase.TREE, Phase.EMPTIED, Phase.FILES, Phase.OVERLAPS, Phase.LOGS, Phase.FINISH);
     }
 
     private void forEach(Predicate<RestoreStep> wanted, Consumer<RestoreStep> visitor, Phase... phases) {

@@ -381,7 +381,9 @@ public final class RestorePlanner {
         }
         plan.links.pair(saved, null, parent.live.id, name);
         parent.getsOlderFiles = true;
-        plan.add(EntryNames.databaseOf(name).isPresent() ? Phase.LOGS : Phase.FILES, isLink ? step.clearAdded() : step);
+        // The further names of a file have to follow its first.
+        var phase = step.getSharedBytes() > 0 && saved.status().links() == 1 ? Phase.OVERLAPS : Phase.FILES;
+        plan.add(EntryNames.databaseOf(name).isPresent() ? Phase.LOGS : phase, isLink ? step.clearAdded() : step);
     }
 
     private RestoreStep.Builder creation(Level parent, Path name, HeldFile saved, @Nullable HeldFile live, long bytes) throws IOException {

@@ -335,14 +335,15 @@ final class MirrorCommand extends Cairn.Group {
                         List.of(name, top)).flatMap(List::stream).toArray(String[]::new);
             }
 
-            /// The dry run's list of files is of no interest, but its refusal is. A promotion does not have the restore's options.
+            /// The dry run's list of files is of no interest, but its needs and its refusal are. A promotion does not have the
+            /// restore's options.
             @Override
             public void check(String name) {
                 var given = environment();
                 var refusal = new ByteArrayOutputStream();
-                var quiet = new Environment(new PrintStream(OutputStream.nullOutputStream()), new PrintStream(refusal, true, UTF_8),
-                        given.variables(), given.cwd(), given.volume());
-                if (runCommand(quiet, restoreCommand(name, "--dry-run", "--delete")) != Cairn.OK) {
+                var quiet = new Environment(dryRun.wanted ? given.out() : new PrintStream(OutputStream.nullOutputStream()),
+                        new PrintStream(refusal, true, UTF_8), given.variables(), given.cwd(), given.volume());
+                if (runCommand(quiet, restoreCommand(name, "--dry-run", "--summary", "--delete")) != Cairn.OK) {
                     refusal.toString(UTF_8).replace(UndoSnapshot.OPTION_ADVICE, "").lines().forEach(given.err()::println);
                     throw new CommandFailure("snapshot " + name + " cannot be restored, so the mirror is not promoted: remove the cause, "
                             + "or choose another --snapshot");

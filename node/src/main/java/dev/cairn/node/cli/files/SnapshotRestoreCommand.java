@@ -19,7 +19,6 @@ import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotRestored;
 import dev.cairn.proto.StatVolume;
-import dev.cairn.proto.SyncMount;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.ScratchFile;
@@ -28,6 +27,7 @@ import dev.cairn.trees.restore.RestoreAborted;
 import dev.cairn.trees.restore.RestoreExecutor;
 import dev.cairn.trees.restore.RestorePlan;
 import dev.cairn.trees.restore.RestorePlanner;
+import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.io.PrintStream;
@@ -36,6 +36,7 @@ import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Locale;
@@ -66,6 +67,8 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     /// are merged, they can take twice as much.
     private static final long METADATA_BYTES_PER_FILE = 1200;
     private static final long DATA_BYTES_PER_METADATA_BYTE = 450;
+    /// A mount frees deleted files in the background. One that gives no block for so long is probably open.
+    private static final Poll FREEING = new Poll(Duration.ofSeconds(5), Duration.ofSeconds(1));
 
     @Parameters(index = "0", paramLabel = "NAME", description = "The snapshot's name.")
     String name = "";
@@ -98,6 +101,9 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     @Option(names = "--upgrade-advice", hidden = true, paramLabel = "COMMAND", description = "What a refusal suggests for --upgrade.")
     @Nullable String upgradeAdvice;
 
+    @Option(names = "--summary", hidden = true, description = "A dry run does not list the files.")
+    boolean onlySummary;
+
     @Mixin
     DryRun dryRun = new DryRun();
 
@@ -107,6 +113,8 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     private long conflicts;
     private long lackingRights;
     private long partlyOverwritten;
+    /// [RestorePlan#occupiedBytes] of the last plan, if that has lacked space.
+    private long occupiedBytes;
     private boolean mayTakeBack;
     private boolean hasFormat6;
     private boolean lacksSpace;
@@ -135,7 +143,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         holdAdvice = info.getHeld() ? "" : "; %s'cairn snapshot hold %s %s' keeps the snapshot meanwhile"
                 .formatted(mayTakeBack ? "" : "as root, ", name, Advice.quote(path.root()));
         say("path", shown(path.live()));
-        var shortage = restore(scope, path, followsMoves ? Moves.ANYWHERE : scope.deletes() ? Moves.WITHIN_PATH : Moves.NONE);
+        var shortage = restoreOnceFreed(scope, path, followsMoves ? Moves.ANYWHERE : scope.deletes() ? Moves.WITHIN_PATH : Moves.NONE);
         // Newer names stay unless there is no room for both.
         if (shortage.isPresent() && !scope.deletes() && !followsMoves) {
             shortage = restore(scope, path, Moves.WITHIN_PATH);
@@ -144,7 +152,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             shortage = restore(scope, path, Moves.ANYWHERE);
         }
         if (shortage.isPresent()) {
-            throw new CommandFailure("nothing has been changed: " + shortage.get() + moveAdvice(path) + holdAdvice
+            throw new CommandFailure("nothing has been changed: " + shortage.get() + occupiedAdvice(path) + moveAdvice(path) + holdAdvice
                     + upgradeAdvice(path));
         }
         if (result.getFailed() > 0 && !holdAdvice.isEmpty()) {
@@ -186,6 +194,26 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
                 || UndoSnapshot.ctimeSeconds(file).compareTo(expectedCtimeSeconds) != 0)) {
             throw new CommandFailure(shown(file) + " has changed since, and stays as it is; leave out --if-ctime to overwrite that work");
         }
+    }
+
+    /// Plans again for as long as deleted files let go of the blocks that the restore has no room to copy.
+    private Optional<String> restoreOnceFreed(RestorePlan.Scope scope, VolumePath path, Moves moves) throws IOException {
+        var shortage = restore(scope, path, moves);
+        for (long before = Long.MAX_VALUE; occupiedBytes > 0 && occupiedBytes < before; ) {
+            long seen = occupiedBytes;
+            before = seen;
+            shortage = FREEING.until(() -> {
+                commit(path.root());
+                return restore(scope, path, moves);
+            }, _ -> occupiedBytes < seen);
+        }
+        return shortage;
+    }
+
+    private String occupiedAdvice(VolumePath path) {
+        return occupiedBytes == 0 ? "" : "; other files still have %s of its blocks: %s'cairn top %s' names deleted files that are open"
+                .formatted(Bytes.human(occupiedBytes), deletes ? "" : "--delete removes those that were changed and renamed, and ",
+                        Advice.quote(path.root()));
     }
 
     /// Returns why there is no room for the plan, if so.
@@ -238,6 +266,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             plan.removeFirst();
         }
         lacksSpace = result.getCopiedBytes() - plan.donatedBytes() > freeBytes;
+        occupiedBytes = lacksSpace ? plan.occupiedBytes() : 0;
         if (lacksSpace) {
             return Optional.of("the restore needs %s, and %s is free; make room, or restore a part"
                     .formatted(Bytes.human(result.getCopiedBytes() - plan.donatedBytes()), Bytes.human(freeBytes)));
@@ -280,7 +309,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             var path = RestorePlan.path(step);
             if (step.getAction() == Action.SKIP || step.getAction() == Action.CONFLICT) {
                 complain(path, "cannot be restored", step.getDetail());
-            } else if (dryRun.wanted ? step.getAction() != Action.FINISH
+            } else if (dryRun.wanted ? step.getAction() != Action.FINISH && !onlySummary
                     : conflicts == 0 && (step.getBesideRestored() || step.getAction() == Action.MOVE
                             || (undoneSource != null && step.getAction() == Action.KEEP))) {
                 var detail = step.getBesideRestored() ? "newer than the restored files beside it" : step.getDetail();
@@ -359,7 +388,6 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
                     executor.run(path.nearestReadableDirectory());
                     return true;
                 });
-        ask(path.nearestReadableDirectory(), request -> request.setSyncMount(SyncMount.getDefaultInstance()));
         say("restored", counts("created %d, replaced %d, updated %d, deleted %d%s; copied %s", "moved") + takenBack(", took back "));
         if (result.getTakenBackBytes() > 0) {
             say("unread", "nothing has read those blocks: 'cairn scrub start %s' checks them".formatted(Advice.quote(path.root())));
