@@ -1,5 +1,6 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.link.TokenBucket;
 import java.time.Duration;
 import org.jspecify.annotations.NullMarked;
 
@@ -16,15 +17,13 @@ final class EarlyCommits {
     private static final int IDLE_TIMES_PER_INTERVAL = 25;
 
     private final long idleNanos;
-    private final long tokenNanos;
+    private final TokenBucket budget;
     private long busyAtNanos;
-    private long fullAtNanos;
 
     EarlyCommits(Duration interval, long nowNanos) {
         idleNanos = interval.toNanos() / IDLE_TIMES_PER_INTERVAL;
-        tokenNanos = interval.toNanos() * INTERVALS_PER_TOKEN;
+        budget = new TokenBucket(interval.multipliedBy(INTERVALS_PER_TOKEN), TOKENS_MAX, nowNanos);
         busyAtNanos = nowNanos;
-        fullAtNanos = nowNanos;
     }
 
     /// A change has been made, or is under way.
@@ -34,11 +33,6 @@ final class EarlyCommits {
 
     /// Takes a token if the mount is idle and the budget has one. The caller then commits.
     boolean tryTake(long nowNanos) {
-        long spentNanos = Math.max(0, fullAtNanos - nowNanos) + tokenNanos;
-        if (nowNanos - busyAtNanos < idleNanos || spentNanos > TOKENS_MAX * tokenNanos) {
-            return false;
-        }
-        fullAtNanos = nowNanos + spentNanos;
-        return true;
+        return nowNanos - busyAtNanos >= idleNanos && budget.take(1, nowNanos);
     }
 }

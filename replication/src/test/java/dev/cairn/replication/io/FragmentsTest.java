@@ -1,4 +1,4 @@
-package dev.cairn.it;
+package dev.cairn.replication.io;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -20,10 +20,6 @@ import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.VolumeDevice;
-import dev.cairn.replication.io.ChunkIo;
-import dev.cairn.replication.io.CopyWorker;
-import dev.cairn.replication.io.MountChunks;
-import dev.cairn.replication.io.Waiting;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;

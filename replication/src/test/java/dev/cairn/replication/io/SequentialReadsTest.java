@@ -1,4 +1,4 @@
-package dev.cairn.it;
+package dev.cairn.replication.io;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -11,7 +11,6 @@ import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.VolumeDevice;
-import dev.cairn.replication.io.ChunkIo;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;

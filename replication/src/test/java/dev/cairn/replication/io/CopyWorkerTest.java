@@ -1,4 +1,4 @@
-package dev.cairn.it.copies;
+package dev.cairn.replication.io;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -9,8 +9,6 @@ import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.CopyJobEnded;
-import dev.cairn.replication.io.ChunkIo;
-import dev.cairn.replication.io.CopyWorker;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;

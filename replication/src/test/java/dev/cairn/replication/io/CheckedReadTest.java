@@ -1,4 +1,4 @@
-package dev.cairn.it;
+package dev.cairn.replication.io;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -16,9 +16,6 @@ import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.VolumeDevice;
-import dev.cairn.replication.io.ChunkIo;
-import dev.cairn.replication.io.MountChunks;
-import dev.cairn.replication.io.Waiting;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkAudit;
 import dev.cairn.replication.map.ChunkMap;
