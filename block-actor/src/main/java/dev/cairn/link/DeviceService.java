@@ -54,7 +54,7 @@ public final class DeviceService implements LinkService {
         CompletionStage<Boolean> admits(FindMount mount);
     }
 
-    /// Each device has a budget of its own, so one that stalls takes no memory from the others.
+    /// Each device has a budget of its own, so one that stalls leaves memory for the others.
     private record Served(DeviceGate gate, LinkBudget budget, ReaderShare readers) {}
 
     /// One open device over one link. It is over when the link is, or when the opener comes over another one.
@@ -99,7 +99,7 @@ public final class DeviceService implements LinkService {
 
     private static DeviceService ofDisks(Function<ByteString, DeviceGate> gates, boolean servesStamps) {
         return new DeviceService(open -> gates.apply(open.getUuid()), Optional.empty(), _ -> CompletableFuture.completedFuture(true),
-                LinkBudget::ofDirectMemory, Disk.FIRST_BYTE, servesStamps);
+                LinkBudget.ofDisks(Runtime.getRuntime().maxMemory()), Disk.FIRST_BYTE, servesStamps);
     }
 
     private DeviceService(Function<OpenDevice, DeviceGate> gates, Optional<DeviceSession> shared, Admission admission,

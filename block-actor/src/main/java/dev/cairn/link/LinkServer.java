@@ -27,15 +27,15 @@ import org.slf4j.LoggerFactory;
 /// Lets other nodes in that know the volume's secret.
 public final class LinkServer implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(LinkServer.class);
-    /// They encrypt and copy; what blocks runs elsewhere.
-    private static final int THREADS = 2;
+    /// They encrypt and copy; what blocks runs elsewhere. Each starts with its first link.
+    private static final int THREADS_MIN = 2, THREADS_MAX = 16;
     private static final Duration LOG_AGAIN = Duration.ofMinutes(10);
     static final int GREETINGS_MAX = 256;
 
     private final LinkSettings settings;
     /// What it shows of itself: made for the first guest, since most nodes have none while they start.
     private Identity identity;
-    private final EventLoopGroup threads = Wire.threads(THREADS, "cairn-link-server");
+    private final EventLoopGroup threads = Wire.threads(threadCount(Runtime.getRuntime().availableProcessors()), "cairn-link-server");
     private final Set<Link> links = ConcurrentHashMap.newKeySet();
     /// The connections that have not proved the secret yet, the oldest first.
     private final Queue<Channel> greeting = new ConcurrentLinkedQueue<>();
@@ -58,6 +58,11 @@ public final class LinkServer implements AutoCloseable {
             throw new IOException("cannot listen for links at %s: %s".formatted(Wire.text(address), Wire.reason(bound.cause())), bound.cause());
         }
         listening = bound.channel();
+    }
+
+    /// The other half of the cores is for the disks, the mount and the links that this node makes.
+    static int threadCount(int cores) {
+        return Math.clamp(cores / 2, THREADS_MIN, THREADS_MAX);
     }
 
     private record Identity(Certificate certificate, SslContext tls) {}
