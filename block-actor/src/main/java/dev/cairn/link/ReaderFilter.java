@@ -81,7 +81,7 @@ public final class ReaderFilter {
             fields(InUse.getDescriptor(), "knows_writers"),
             fields(ContentsWait.getDescriptor(), "nr write node agent"),
             fields(FollowMap.getDescriptor(), """
-                    slow_devices damaged ended claims_job in_use verifies verified salvage compacts finished_round verifying"""),
+                    slow_devices damaged ended claims_job held_jobs in_use verifies verified salvage compacts finished_round verifying"""),
             fields(TotalCounts.getDescriptor(), "counts limits"),
             fields(GetSnapshots.getDescriptor(), "wanted_name count_freed describe_blocks"),
             fields(ManageCopies.getDescriptor(), """

@@ -140,7 +140,7 @@ final class Machine extends Cluster.Process implements MountListener {
         mount = new Mount(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), chunkIo, chunkIo.device(Role.METADATA),
                 new TrackedDevice(chunkIo.device(Role.DATA)), until -> leaseEndNanos = until, () -> {},
                 new BlockCache(reader.device(Role.METADATA), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()), SummaryRule.INSTANCE,
-                task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(meters), this));
+                task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(meters), this, _ -> 1));
     }
 
     void take(MountEvent event) {

@@ -201,7 +201,7 @@ final class CrowdMount implements MountListener {
                 new ChunkIo(chunks, _ -> DeviceAccess.direct(crowd.metadata), new DeviceUser(rid, 1), () -> true, time), crowd.metadata,
                 new TrackedDevice(SimulatedDevice.create("data", Role.DATA.blockBytes(), 1)), _ -> {}, () -> {}, crowd.cache,
                 SummaryRule.INSTANCE, CrowdMount.this::later, CrowdMount.this::later, 16 << 20, Duration.ofSeconds(5), 100,
-                new CoordinatorMeters(meters), CrowdMount.this);
+                new CoordinatorMeters(meters), CrowdMount.this, _ -> 1);
         final MountCore core = new MountCore(settings, this::post, time.nowNanos());
 
         void take(MountEvent event) {

@@ -35,8 +35,10 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 
 /// The real chunk layer of one mount, under scripted [Programs]. It takes no notice of its lease, so it goes on writing when it has been
 /// given up, until the server tells it so.
@@ -63,7 +65,7 @@ final class Mount extends Link.Caller {
     private long registeredTerm;
     private long registeringNr;
     private boolean renewing;
-    private Thread jobThread;
+    private final Set<Thread> jobThreads = new HashSet<>();
     /// The disk from which a job has last read a replica, and one whose reads fail for this job.
     private Disk lastSource;
     private Disk shunnedSource;
@@ -79,7 +81,7 @@ final class Mount extends Link.Caller {
         io = new ChunkIo(chunks, directory, user, () -> !dead, history.time);
         boolean twoViews = history.omits(Omission.REPORT_COUNTS_BEFORE_ITS_ANSWER) || history.omits(Omission.WRITE_SKIPS_MISSING_BLOCKS);
         reader = twoViews ? new ChunkIo(new MountChunks(), directory, user, () -> !dead, history.time) : io;
-        session = new FollowingSession(History.FSID, rid, io, history.time::nowNanos, this::carryOut);
+        session = new FollowingSession(History.FSID, rid, io, history.time::nowNanos, this::carryOut, history.copyJobsMax);
         checked = new Reader(history, this);
         programs = new Programs(history, this);
         Runnable register = () -> history.time.after(history.latency(), this, () -> register(refusedRid));
@@ -296,11 +298,14 @@ final class Mount extends Link.Caller {
 
     @Override
     boolean isInJob() {
-        return Thread.currentThread() == jobThread;
+        return jobThreads.contains(Thread.currentThread());
     }
 
     private void copy(CopyJob job, long term) {
-        jobThread = Thread.currentThread();
+        jobThreads.add(Thread.currentThread());
+        if (jobThreads.size() > 1) {
+            history.count("further jobs");
+        }
         var target = Copy.of(job.getTarget().getCopy());
         var todo = new ExtentSet(Extent.of(job.getTarget().getBlocksList()));
         var skipped = new ExtentSet();
@@ -317,6 +322,7 @@ final class Mount extends Link.Caller {
             shunnedSource = null;
         }
         history.copiedBytes += (1 + job.getAlsoCount()) * target.bytes(Extent.blocks(Extent.of(ended.getCopiedList())));
+        jobThreads.remove(Thread.currentThread());
         session.jobEnded(ended.toBuilder().addAllCopied(Extent.messages(skipped.toList())).build());
     }
 }

@@ -199,7 +199,7 @@ final class RealMount extends Link.Caller implements Submitter, MountListener {
         final MountSettings settings = new MountSettings(World.FSID, rid, machine.id, machine.incarnation, io, io.device(Role.METADATA),
                 new TrackedDevice(world.dataOfAMount(io.device(Role.DATA))), until -> leaseEndNanos = until, () -> ended = true, cache,
                 SummaryRule.INSTANCE, RealMount.this::spawn, RealMount.this::spawn, 1 << 20, Duration.ofSeconds(5), 100,
-                new CoordinatorMeters(new SimpleMeterRegistry()), RealMount.this);
+                new CoordinatorMeters(new SimpleMeterRegistry()), RealMount.this, _ -> world.copyJobsMax);
         final MountCore core = new MountCore(settings, this::post, world.time.nowNanos());
 
         boolean hasLease() throws DeviceException {

@@ -39,6 +39,8 @@ abstract class World {
     final long latencyNanos;
     /// When a disk last rotted or got a bad sector.
     long harmedAtNanos;
+    /// Of each mount.
+    int copyJobsMax = 1;
     private final Map<ByteString, Disk> disksByUuid = new HashMap<>();
     private final Consumer<String> log;
     private boolean hasAllRules;

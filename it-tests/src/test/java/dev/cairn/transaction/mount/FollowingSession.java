@@ -21,13 +21,13 @@ public final class FollowingSession {
     private final ServerSession session;
     private final MapFollower follower;
 
-    public FollowingSession(long fsid, long rid, ChunkIo io, LongSupplier clock, Consumer<MountEffect> carryOut) {
+    public FollowingSession(long fsid, long rid, ChunkIo io, LongSupplier clock, Consumer<MountEffect> carryOut, int copyJobsMax) {
         this.io = io;
         this.clock = clock;
         this.carryOut = carryOut;
         effects = new Effects(_ -> {}, clock.getAsLong());
         session = new ServerSession(fsid, rid, effects);
-        follower = new MapFollower(io, METERS, effects, session, _ -> {});
+        follower = new MapFollower(io, METERS, effects, session, _ -> {}, _ -> copyJobsMax);
         io.chunks().compaction.setAble(false);
     }
 

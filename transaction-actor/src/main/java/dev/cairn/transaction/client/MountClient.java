@@ -74,7 +74,7 @@ public final class MountClient implements Submitter {
         io = Threads.pool("cairn-io", options.ioThreads());
         background = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-merge").daemon(true).priority(Thread.MIN_PRIORITY)
                 .factory());
-        copying = Threads.pool("cairn-copy", 1);
+        copying = Threads.pool("cairn-copy");
         // The JDK's timer outlives this client, whose last writes have to end too. Their steps do not block.
         AsyncWrites.Timer timer = (nanos, task) -> CompletableFuture.delayedExecutor(nanos, TimeUnit.NANOSECONDS, Runnable::run).execute(task);
         soon = new ScheduledThreadPoolExecutor(1, Threads.factory("cairn-soon"));
@@ -95,7 +95,7 @@ public final class MountClient implements Submitter {
             return new MountSettings(options.fsid(), rid, options.nodeId(), options.nodeIncarnation(), chunkIo, lease.guard(chunkIo.device(Role.METADATA)),
                     new TrackedDevice(behind), lease::until, end, cache, options.summaryRule(),
                     io, background, options.dirtyBytesMax(), options.commitInterval(), LOCKS_AT_ONCE,
-                    meters, options.listener());
+                    meters, options.listener(), CopyJobLimit.ofThisMachine(options.nodeId())::jobsMax);
         }, soon, copying, s -> status = s), "mount-" + UUID.randomUUID(),
                 DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher").withMailboxFromConfig("cairn.mailbox.coordinator"));
     }

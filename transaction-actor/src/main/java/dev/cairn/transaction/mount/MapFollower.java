@@ -15,13 +15,17 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.MapPages;
 import java.time.Duration;
+import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.Consumer;
+import java.util.function.ToIntFunction;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// Keeps the mount's chunk map up to date, tells the server how far the mount has followed it, and claims copy jobs, one at a time.
+/// Keeps the mount's chunk map up to date, tells the server how far the mount has followed it, and claims copy jobs.
 final class MapFollower {
     private static final Logger LOG = LoggerFactory.getLogger(MapFollower.class);
     /// The server then puts the device out, unless its node says that it is busy.
@@ -39,10 +43,12 @@ final class MapFollower {
     private final ServerSession session;
     private final RoundFollower rounds;
     private final MapPages pages = new MapPages();
+    private final ToIntFunction<ChunkMap> jobsMax;
+    /// The ids of the jobs that run, or whose end the server has yet to be told.
+    private final Set<Long> heldJobs = new TreeSet<>();
+    private final ArrayDeque<CopyJobEnded> endedJobs = new ArrayDeque<>();
     private boolean asking;
     private boolean flushing;
-    private boolean copying;
-    private CopyJobEnded endedJob;
     private long toldVersion;
     private long toldTerm;
     private long settledVersion;
@@ -50,7 +56,9 @@ final class MapFollower {
     private long logAgainAtNanos;
     private long claimAgainAtNanos;
 
-    MapFollower(ChunkIo io, CoordinatorMeters meters, Effects effects, ServerSession session, Consumer<List<Extent>> drain) {
+    MapFollower(ChunkIo io, CoordinatorMeters meters, Effects effects, ServerSession session, Consumer<List<Extent>> drain,
+            ToIntFunction<ChunkMap> jobsMax) {
+        this.jobsMax = jobsMax;
         this.meters = meters;
         this.io = io;
         this.effects = effects;
@@ -118,8 +126,7 @@ final class MapFollower {
             logAgainAtNanos = effects.nowNanos + LOG_EVERY.toNanos();
             LOG.warn("a copy job has failed, and is tried again later: {}", ended.getTrouble());
         }
-        copying = false;
-        endedJob = ended;
+        endedJobs.add(ended);
         ask(false);
     }
 
@@ -128,17 +135,20 @@ final class MapFollower {
         if (asking || chunks.hasEnded() || (chunks.version() == 0 && !chunks.isBehind())) {
             return;
         }
+        var endedJob = endedJobs.poll();
         boolean mayClaim = (onTick && effects.nowNanos - claimAgainAtNanos >= 0) || (endedJob != null && endedJob.getCopiedCount() > 0);
         var follow = FollowMap.newBuilder().setWantsMap(chunks.isBehind()).addAllSlowDevices(slowDevices())
                 .addAllVerified(chunks.takeVerified()).addAllDamaged(chunks.takeDamage()).addAllSalvage(chunks.takeSalvage())
-                .addAllVerifying(chunks.takeVerifying())
-                .setClaimsJob(mayClaim && !copying && chunks.look(MapFollower::hasWork));
+                .addAllVerifying(chunks.takeVerifying());
         if (follow.getWantsMap()) {
             follow.setMapPosition(pages.position());
         }
         if (endedJob != null) {
             follow.setEnded(endedJob);
-            endedJob = null;
+            heldJobs.remove(endedJob.getId());
+        }
+        if (mayClaim && chunks.look(map -> hasWork(map) && heldJobs.size() < jobsMax.applyAsInt(map))) {
+            follow.setClaimsJob(true).addAllHeldJobs(heldJobs);
         }
         long settled = chunks.settledVersion();
         var reports = chunks.reports();
@@ -169,11 +179,11 @@ final class MapFollower {
             claimAgainAtNanos = effects.nowNanos + SPARED_FOR.toNanos();
         }
         reply.getMapFollowed().getHealingList().forEach(this::noteHealing);
-        if (reply.getMapFollowed().hasJob() && !chunks.hasEnded()) {
-            copying = true;
+        // A server of version 0.8 answers a further claim with the job that the mount holds.
+        if (reply.getMapFollowed().hasJob() && !chunks.hasEnded() && heldJobs.add(reply.getMapFollowed().getJob().getId())) {
             effects.add(new MountEffect.Copy(reply.getMapFollowed().getJob(), session.term()));
         }
-        if (chunks.isBehind() || endedJob != null) {
+        if (chunks.isBehind() || !endedJobs.isEmpty()) {
             ask(false);
         }
     }

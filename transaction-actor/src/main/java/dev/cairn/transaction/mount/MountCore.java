@@ -84,7 +84,7 @@ public final class MountCore {
                 lock -> effects.later(() -> lockUnused(lock)));
         session = new ServerSession(settings.fsid(), settings.rid(), effects);
         registration = new Registration(settings, effects, session, transactions);
-        mapFollower = new MapFollower(settings.chunkIo(), settings.meters(), effects, session, share::drain);
+        mapFollower = new MapFollower(settings.chunkIo(), settings.meters(), effects, session, share::drain, settings.copyJobsMax());
         manifests = new Manifests(settings.meters(), effects, session, transactions);
         limits = new LimitQuestions(session, transactions.limits);
         lockRequests = new LockRequests(session, settings.locksAtOnce());

@@ -70,7 +70,7 @@ class MountCoreTest {
                 new TrackedDevice(device), _ -> {}, () -> {},
                 new BlockCache(device, 1, 1 << 20, meters, Tags.empty()), null,
                 Runnable::run, Runnable::run, 1 << 20, Duration.ofHours(1), 100,
-                new CoordinatorMeters(meters), deaf);
+                new CoordinatorMeters(meters), deaf, _ -> 1);
     }
 
     private Operation read(String name, boolean nonBlocking, Consumer<Tx> body) {

@@ -50,7 +50,7 @@ class TrackedDeviceTest {
         });
         shutOut.write(0, MemorySegment.NULL);
         var outcomes = new ArrayList<MountEvent.CommitWritten>();
-        var settings = new MountSettings(1, 1, "node", 1, null, device, shutOut, null, null, null, null, Runnable::run, null, 1 << 20, Duration.ofSeconds(5), 1, null, null);
+        var settings = new MountSettings(1, 1, "node", 1, null, device, shutOut, null, null, null, null, Runnable::run, null, 1 << 20, Duration.ofSeconds(5), 1, null, null, _ -> 1);
         for (int n = 0; n < 2; n++) CommitWriter.start(settings, new MountEffect.WriteCommit(1, List.of(), null, true), outcomes::add);
         assertThat(outcomes).hasSize(2).allMatch(one -> one.error() != null && !one.dataLost());
     }

@@ -98,7 +98,8 @@ public final class ChunkDesks {
         }
         if (follow.getClaimsJob()) {
             answer.setSparesClient(!copies.employs(rid));
-            copies.claim(rid, nowNanos).ifPresent(job -> answer.setJob(job.toBuilder().setVerifiedLater(verification.isPossible())));
+            copies.claim(rid, follow.getHeldJobsList(), nowNanos)
+                    .ifPresent(job -> answer.setJob(job.toBuilder().setVerifiedLater(verification.isPossible())));
         }
         if (follow.getWantsMap() && (follow.getMapPosition() > 0 || !draft.mapPublisher.catchUp(rid, follow.getSettledVersion()))) {
             addMap(answer, follow);

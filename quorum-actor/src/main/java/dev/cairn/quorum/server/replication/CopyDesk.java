@@ -68,7 +68,7 @@ final class CopyDesk {
     /// @param openings  of each target's device. The next one may be that of an old image, which lacks what the job has copied
     /// @param unspoiled the job's blocks that nobody has reported since it was given out
     /// @param needsProof no verification was pending that would cover the blocks
-    private record Job(CopyJob message, Copy copy, Map<Copy, Long> openings, ExtentSet unspoiled, boolean needsProof) {}
+    private record Job(long rid, CopyJob message, Copy copy, Map<Copy, Long> openings, ExtentSet unspoiled, boolean needsProof) {}
 
     /// The last job for a copy has failed.
     ///
@@ -94,7 +94,7 @@ final class CopyDesk {
     private List<Long> workerRids = List.of();
     /// By rid.
     private final Map<Long, Position> positions = new HashMap<>();
-    /// By rid.
+    /// By id.
     private final Map<Long, Job> jobs = new TreeMap<>();
     private final Map<Copy, Trouble> troubles = new TreeMap<>();
     private List<Copy> queue = List.of();
@@ -143,12 +143,16 @@ final class CopyDesk {
 
     /// The mounts that have a job.
     Set<Long> workers() {
-        return jobs.keySet();
+        return jobs.values().stream().map(Job::rid).collect(Collectors.toSet());
     }
 
     /// How many disks the jobs write to.
     int targetCount() {
-        return (int) jobs.values().stream().flatMap(job -> job.openings.keySet().stream()).map(Copy::device).distinct().count();
+        return targetDevices().size();
+    }
+
+    private Set<Integer> targetDevices() {
+        return jobs.values().stream().flatMap(job -> job.openings.keySet().stream()).map(Copy::device).collect(Collectors.toSet());
     }
 
     /// Whether jobs have blocks to copy, apart from those that fail.
@@ -201,7 +205,7 @@ final class CopyDesk {
     void tick(DecisionDraft draft, long nowNanos) {
         errors.tick(nowNanos);
         giveUp(draft, errors.unused(nowNanos));
-        jobs.keySet().retainAll(state.mounts().keySet());
+        jobs.values().removeIf(job -> !state.mounts().containsKey(job.rid));
         positions.keySet().retainAll(state.mounts().keySet());
         troubles.keySet().retainAll(maps.map().missing().keySet());
         draft.dataChoice.avoid(troubles.keySet().stream().map(Copy::device).collect(Collectors.toSet()));
@@ -279,13 +283,25 @@ final class CopyDesk {
         return workerChoice.admits(rid);
     }
 
-    /// The job that the mount has, or a new one: the blocks with the fewest copies first, and of those the nearest to the mount.
-    Optional<CopyJob> claim(long rid, long nowNanos) {
-        if (!jobs.containsKey(rid) && limit.isDue(nowNanos) && employs(rid)) {
-            workerRids = workerChoice.all();
-            search(rid, nowNanos).ifPresent(best -> give(rid, best, nowNanos));
+    /// A job of the mount that has not reached it, or a new one: the blocks with the fewest copies first, and of those the nearest.
+    ///
+    /// @param heldIds the jobs that the mount knows of
+    Optional<CopyJob> claim(long rid, List<Long> heldIds, long nowNanos) {
+        var own = jobs.values().stream().filter(job -> job.rid == rid).map(Job::message).toList();
+        var unheard = own.stream().filter(job -> !heldIds.contains(job.getId())).findFirst();
+        if (unheard.isPresent() || !limit.isDue(nowNanos) || !employs(rid)) {
+            return unheard;
         }
-        return Optional.ofNullable(jobs.get(rid)).map(Job::message);
+        workerRids = workerChoice.all();
+        return (own.isEmpty() ? search(rid, nowNanos) : searchIdleDisks(rid, nowNanos)).map(best -> give(rid, best, nowNanos));
+    }
+
+    /// A mount's further job would only add seeks at a disk that is being filled, and long retries near bad sectors.
+    private Optional<Candidate> searchIdleDisks(long rid, long nowNanos) {
+        var busy = targetDevices();
+        Predicate<Copy> isIdle = copy -> !busy.contains(copy.device());
+        return best(queue().stream().limit(COPIES_PER_CLAIM).filter(isIdle).toList(), rid, Phase.SOUND_COPIES, nowNanos)
+                .filter(best -> best.targets.stream().allMatch(isIdle));
     }
 
     private Optional<Candidate> search(long rid, long nowNanos) {
@@ -304,7 +320,7 @@ final class CopyDesk {
     }
 
     private Optional<Candidate> best(List<Copy> copies, long rid, Phase phase, long nowNanos) {
-        if (phase == Phase.BLOCK_BY_BLOCK && jobs.keySet().stream().anyMatch(works::test)) {
+        if (phase == Phase.BLOCK_BY_BLOCK && workers().stream().anyMatch(works::test)) {
             return Optional.empty();
         }
         var comparedExtents = new AtomicInteger();
@@ -455,7 +471,7 @@ final class CopyDesk {
         return workerRids.stream().anyMatch(rid -> state.mounts().get(rid).nodeId.equals(owner)) ? -1 : 2;
     }
 
-    private void give(long rid, Candidate best, long nowNanos) {
+    private CopyJob give(long rid, Candidate best, long nowNanos) {
         var device = maps.map().device(best.copy.device());
         boolean moves = !maps.map().chunkAt(best.copy.space(), best.blocks.getFirst().start()).leaving().isEmpty();
         boolean lastCopy = best.sources < 2 && ChunkMap.isOwned(device)
@@ -474,17 +490,18 @@ final class CopyDesk {
         job.setCrossChecks(needsProof && !errors.areKnownIn(best.copy.space(), best.blocks));
         var openings = new TreeMap<Copy, Long>();
         best.targets.forEach(target -> openings.put(target, maps.map().device(target.device()).getOpening()));
-        jobs.put(rid, new Job(job.build(), best.copy, openings, new ExtentSet(best.blocks), needsProof));
+        jobs.put(job.getId(), new Job(rid, job.build(), best.copy, openings, new ExtentSet(best.blocks), needsProof));
         long bytes = best.copy.bytes(Extent.blocks(best.blocks)) * best.targets.size();
         limit.charge(bytesPerSecond(), bytes, nowNanos - BURST.toNanos(), nowNanos);
+        return job.build();
     }
 
     void ended(DecisionDraft draft, long rid, CopyJobEnded ended, long nowNanos) {
-        var job = jobs.get(rid);
-        if (job == null || job.message.getId() != ended.getId()) {
+        var job = jobs.get(ended.getId());
+        if (job == null || job.rid != rid) {
             return;
         }
-        jobs.remove(rid);
+        jobs.remove(ended.getId());
         var targets = job.openings.keySet();
         for (var target : targets) {
             var device = maps.map().device(target.device());

@@ -44,7 +44,7 @@ class FragmentRepairTest {
 
     private CopyJob claim() {
         volume.plan();
-        return volume.copies.claim(RID, volume.nowNanos).orElseThrow();
+        return volume.copies.claim(RID, List.of(), volume.nowNanos).orElseThrow();
     }
 
     private void foundBad(List<Copy> copies, Extent blocks, boolean badSectors) {

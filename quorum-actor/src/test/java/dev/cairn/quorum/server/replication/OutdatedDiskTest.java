@@ -94,7 +94,7 @@ class OutdatedDiskTest {
 
     /// No cross-check succeeds without the absent copy.
     private static boolean runUnconfirmedJob(PlacedVolume volume) {
-        var job = volume.copies.claim(RID, volume.nowNanos);
+        var job = volume.copies.claim(RID, List.of(), volume.nowNanos);
         job.ifPresent(one -> volume.copies.ended(volume.draft, RID, CopyJobEnded.newBuilder().setId(one.getId())
                 .addAllCopied(one.getTarget().getBlocksList()).addAllUnconfirmed(one.getTarget().getBlocksList()).build(),
                 volume.nowNanos));

@@ -93,7 +93,7 @@ class PetabyteTest {
         assertThat(map.missing().keySet().stream().map(Copy::device).distinct().count()).isGreaterThan(80);
         assertThat(meanMillis("a claim and its end during that rebuild", 500, _ -> assertThat(volume.runJob()).isTrue())).isLessThan(20);
         meanMillis("a tick during that rebuild", 100, _ -> volume.tick());
-        assertThat(volume.copies.claim(RID, volume.nowNanos)).isPresent();
+        assertThat(volume.copies.claim(RID, List.of(), volume.nowNanos)).isPresent();
         volume.verify();
     }
 

@@ -266,9 +266,9 @@ public final class PlacedVolume {
     boolean runJob() {
         state.mounts().keySet().forEach(rid -> maps.settled(rid, map.version()));
         nowNanos += ServerSettings.DEFAULT.tick().toNanos();
-        var job = copies.claim(RID, nowNanos);
+        var job = copies.claim(RID, List.of(), nowNanos);
         for (int left = 4 * (map.missing().size() / CopyDesk.COPIES_PER_CLAIM); left > 0 && job.isEmpty(); left--) {
-            job = copies.claim(RID, nowNanos);
+            job = copies.claim(RID, List.of(), nowNanos);
         }
         job.ifPresent(one -> copies.ended(draft, RID,
                 CopyJobEnded.newBuilder().setId(one.getId()).addAllCopied(one.getTarget().getBlocksList()).build(), nowNanos));

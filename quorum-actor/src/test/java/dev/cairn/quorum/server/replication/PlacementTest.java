@@ -147,7 +147,7 @@ class PlacementTest {
         int ticksWithDrops = 0;
         for (int second = 0; second < 15; second++) {
             volume.runJob();
-            assertThat(volume.copies.claim(PlacedVolume.RID, volume.nowNanos)).isPresent();
+            assertThat(volume.copies.claim(PlacedVolume.RID, List.of(), volume.nowNanos)).isPresent();
             int leaving = volume.map.chunksWithLeavingCopies().size();
             volume.tick();
             ticksWithDrops += volume.map.chunksWithLeavingCopies().size() < leaving ? 1 : 0;
@@ -248,14 +248,14 @@ class PlacementTest {
         volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(8).setNodeId("c")));
         volume.maps.settled(8, volume.map.version());
         volume.tick();
-        var job = volume.copies.claim(8, volume.nowNanos).orElseThrow();
+        var job = volume.copies.claim(8, List.of(), volume.nowNanos).orElseThrow();
 
         volume.copies.ended(volume.draft, 8, CopyJobEnded.newBuilder().setId(job.getId()).setTrouble("no space").build(), volume.nowNanos);
         volume.tick();
         assertThat(chunksOfRefill(volume, 8)).isNotEmpty().noneMatch(one -> one.isOn(3));
 
         volume.nowNanos += 60_000_000_000L;
-        job = volume.copies.claim(8, volume.nowNanos).orElseThrow();
+        job = volume.copies.claim(8, List.of(), volume.nowNanos).orElseThrow();
         volume.copies.ended(volume.draft, 8,
                 CopyJobEnded.newBuilder().setId(job.getId()).addAllCopied(job.getTarget().getBlocksList()).build(), volume.nowNanos);
         volume.tick();
@@ -278,9 +278,35 @@ class PlacementTest {
         }
         volume.tick();
 
-        assertThat(volume.copies.claim(8, volume.nowNanos).orElseThrow().getYields()).isEqualTo(copies > 2);
+        assertThat(volume.copies.claim(8, List.of(), volume.nowNanos).orElseThrow().getYields()).isEqualTo(copies > 2);
         volume.order(ManageCopies.newBuilder().setPolicy(volume.map.policy().toBuilder().setRepairFirst(true)));
-        assertThat(volume.copies.claim(9, volume.nowNanos + 2_000_000_000L).orElseThrow().getYields()).isFalse();
+        assertThat(volume.copies.claim(9, List.of(), volume.nowNanos + 2_000_000_000L).orElseThrow().getYields()).isFalse();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 3})
+    void a_mount_gets_a_job_for_each_disk_that_misses_blocks_and_a_lost_answer_again(int disks) {
+        var volume = cluster("b", "b", "b", "c", "c", "c");
+        volume.fill(0.5);
+        var behind = volume.map.devices().stream().filter(device -> device.getNodeId().equals("c")).map(VolumeDevice::getNr).limit(disks)
+                .toList();
+        volume.map.chunks(Role.DATA).stream().filter(chunk -> !volume.state.pools().dataFree().overlaps(chunk.blocks())).toList()
+                .forEach(chunk -> chunk.copies().stream().filter(copy -> behind.contains(copy.device())).forEach(copy -> volume.maps
+                        .change(volume.draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(copy, List.of(chunk.blocks()))))));
+        volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(8).setNodeId("c")));
+        volume.maps.settled(8, volume.map.version());
+        volume.tick();
+
+        var held = new ArrayList<Long>();
+        for (int claims = 0; claims < 8; claims++) {
+            volume.nowNanos += 2_000_000_000L;
+            var job = volume.copies.claim(8, held, volume.nowNanos);
+            assertThat(volume.copies.claim(8, held, volume.nowNanos)).isEqualTo(job);
+            job.ifPresent(one -> held.add(one.getId()));
+        }
+
+        assertThat(held).hasSize(disks);
+        assertThat(volume.copies.targetCount()).isEqualTo(disks);
     }
 
     /// The mount uses all blocks that it gets.

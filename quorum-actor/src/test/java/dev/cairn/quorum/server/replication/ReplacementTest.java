@@ -81,7 +81,8 @@ class ReplacementTest {
     private void work(Duration time) {
         for (long end = volume.nowNanos + time.toNanos(); volume.nowNanos < end; ) {
             volume.tick();
-            volume.copies.claim(RID, volume.nowNanos).ifPresent(job -> volume.copies.ended(volume.draft, RID, run(job), volume.nowNanos));
+            volume.copies.claim(RID, List.of(), volume.nowNanos)
+                .ifPresent(job -> volume.copies.ended(volume.draft, RID, run(job), volume.nowNanos));
         }
     }
 
