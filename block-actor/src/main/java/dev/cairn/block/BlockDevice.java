@@ -30,6 +30,11 @@ public interface BlockDevice extends AutoCloseable {
         return false;
     }
 
+    /// The round trip of the network to the device, without any queue. It is 0 for a local device, and while it is unknown.
+    default long roundTripNanos() {
+        return 0;
+    }
+
     /// As [#read], past this machine's page cache where that is possible. Whole blocks, into aligned memory.
     default void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
         read(byteOffset, into);

@@ -113,6 +113,9 @@ final class BlockStorage {
                 }
             }
             case Ended(var transfer, var failure) -> {
+                if (failure == null && transfer.call().operation().priority() != IoPriority.INTERACTIVE) {
+                    queue.setRoundTripNanos(media.apply(transfer.call().user()).roundTripNanos());
+                }
                 queue.ended(transfer, failure, System.nanoTime());
                 status.failures = queue.failures();
                 noteLatency(transfer);

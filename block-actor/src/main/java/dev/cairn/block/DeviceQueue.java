@@ -66,6 +66,11 @@ final class DeviceQueue {
         this.runningBytesMax = runningBytesMax;
     }
 
+    /// See [BlockDevice#roundTripNanos].
+    void setRoundTripNanos(long nanos) {
+        scheduler.setRoundTripNanos(nanos);
+    }
+
     void submit(Entry entry) {
         eventNanos = entry.sinceNanos();
         var refusal = refusal(entry.call());

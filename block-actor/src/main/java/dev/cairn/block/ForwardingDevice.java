@@ -36,6 +36,11 @@ public abstract class ForwardingDevice implements BlockDevice {
     }
 
     @Override
+    public long roundTripNanos() {
+        return device.roundTripNanos();
+    }
+
+    @Override
     public boolean isRemote() {
         return device.isRemote();
     }

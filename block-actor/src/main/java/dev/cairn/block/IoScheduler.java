@@ -20,6 +20,8 @@ final class IoScheduler {
     static final long TRACK_BYTES = 1 << 20;
     /// The page cache of one disk gets no more.
     private static final long WINDOW_BYTES_MAX = 1 << 30;
+    /// The rest is for small calls, which would otherwise queue behind all waiting streams.
+    private static final long LINK_WINDOW_BYTES_MAX = DeviceGate.REMOTE_BYTES_MAX - TRACK_BYTES;
     /// About half the window of a hard disk. A faster device would idle while its half fills, and a stream's fsync would find all of that.
     private static final long WRITE_BACK_AFTER_BYTES_MAX = 8 << 20;
     /// A hard disk could have moved so much in the half turn that it waits for another place.
@@ -70,11 +72,16 @@ final class IoScheduler {
     /// A running flush of a single seek on an idle disk. Its time is the fixed cost of a flush.
     private @Nullable Entry probe;
     private long delayNanos = Throughput.TARGET_DELAY_NANOS;
+    private long roundTripNanos;
     private boolean throttles;
 
     IoScheduler(boolean isLocal) {
         this.isLocal = isLocal;
         throttle = new Throttle(isLocal, throughput);
+    }
+
+    void setRoundTripNanos(long nanos) {
+        roundTripNanos = nanos;
     }
 
     /// Null if no call may start.
@@ -150,7 +157,8 @@ final class IoScheduler {
     }
 
     private long windowBytes() {
-        return throughput.windowBytes(delayNanos);
+        long bytes = throughput.windowBytes(delayNanos);
+        return isLocal ? bytes : Math.min(Math.max(bytes, throughput.fillBytes(roundTripNanos)), LINK_WINDOW_BYTES_MAX);
     }
 
     /// Large reads get one half, and a write-back begins with the other.

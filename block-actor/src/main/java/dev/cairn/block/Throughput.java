@@ -51,8 +51,19 @@ public final class Throughput {
         active--;
     }
 
+    /// What has to be in flight to fill a link. One round trip only sustains the present rate, and the second lets it grow, as in BBR.
+    /// Up to one more call is added, because a window of two calls would otherwise seldom reach the third.
+    public long fillBytes(long roundTripNanos) {
+        long movedBytes = roundTripNanos == 0 ? 0 : bytesIn(Math.min(2 * roundTripNanos, MEMORY_NANOS));
+        return Math.min(movedBytes + Math.min(movedBytes, IoScheduler.TRACK_BYTES), windowBytesMax);
+    }
+
     /// What the path moves in that time. The first measurements are not extrapolated.
     public long windowBytes(long nanos) {
-        return Math.clamp((long) (bytes * (double) nanos / Math.max(busyNanos, (double) nanos)), windowBytesMin, windowBytesMax);
+        return Math.clamp(bytesIn(nanos), windowBytesMin, windowBytesMax);
+    }
+
+    private long bytesIn(long nanos) {
+        return (long) (bytes * (double) nanos / Math.max(busyNanos, (double) nanos));
     }
 }

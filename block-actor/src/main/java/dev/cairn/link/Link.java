@@ -48,19 +48,22 @@ public final class Link {
         }
     }
 
+    private record Question(CompletableFuture<Frame> reply, long sinceNanos) {}
+
     private final Channel channel;
     private final LinkSettings settings;
     private final String peer;
     private final InetAddress address;
     private final long id = new SecureRandom().nextLong();
     private final AtomicLong requests = new AtomicLong();
-    private final Map<Long, CompletableFuture<Frame>> asked = new ConcurrentHashMap<>();
+    private final Map<Long, Question> asked = new ConcurrentHashMap<>();
     private final CompletableFuture<String> ended = new CompletableFuture<>();
     private final Secret.Side side;
     private final long clientKeyId;
     private volatile End how = End.GIVEN_UP;
     private volatile boolean closing, quiet;
     private volatile long heardAt = System.nanoTime();
+    private volatile long roundTripNanos;
 
     Link(Channel channel, LinkSettings settings, Secret.Side side, long clientKeyId) {
         this.clientKeyId = clientKeyId;
@@ -94,6 +97,11 @@ public final class Link {
     /// How many questions this side has asked; empty while one has no reply.
     OptionalLong answeredCount() {
         return asked.isEmpty() ? OptionalLong.of(requests.get()) : OptionalLong.empty();
+    }
+
+    /// The time of the quickest reply, or 0 before the first. Recent times would include the queue that this figure sizes.
+    long roundTripNanos() {
+        return roundTripNanos;
     }
 
     public boolean hasEnded() {
@@ -164,7 +172,7 @@ public final class Link {
         if (ended.isDone()) return CompletableFuture.failedFuture(lost());
         long request = requests.incrementAndGet();
         var reply = new CompletableFuture<Frame>();
-        asked.put(request, reply);
+        asked.put(request, new Question(reply, System.nanoTime()));
         var frame = frame(Frame.Kind.REQUEST, service, request, message, bulkBytes);
         bulk.writeTo(frame);
         send(frame);
@@ -230,8 +238,8 @@ public final class Link {
         // other side that the process has ended. What is left over is closed by the other side, or with the process.
         if (side == Secret.Side.SERVER || how == End.CLOSED_BY_PEER || closing) channel.close();
         for (var request : asked.keySet()) {
-            var reply = asked.remove(request);
-            if (reply != null) reply.completeExceptionally(lost());
+            var question = asked.remove(request);
+            if (question != null) question.reply.completeExceptionally(lost());
         }
     }
 
@@ -265,14 +273,16 @@ public final class Link {
                 }
             }
             case REPLY -> {
-                var reply = asked.remove(frame.request());
-                if (reply == null) return;
+                var question = asked.remove(frame.request());
+                if (question == null) return;
+                long tookNanos = heardAt - question.sinceNanos;
+                if (roundTripNanos == 0 || tookNanos < roundTripNanos) roundTripNanos = tookNanos;
                 frame.body().retain();
-                if (!reply.complete(frame)) frame.body().release();
+                if (!question.reply.complete(frame)) frame.body().release();
             }
             case FAILURE -> {
-                var reply = asked.remove(frame.request());
-                if (reply != null) reply.completeExceptionally(new LinkException(peer + ": " + text(frame)));
+                var question = asked.remove(frame.request());
+                if (question != null) question.reply.completeExceptionally(new LinkException(peer + ": " + text(frame)));
             }
             case HEARTBEAT -> {}
             case HANDSHAKE -> end("it begins the handshake again");

@@ -96,6 +96,12 @@ public final class RemoteDevice implements BlockDevice {
     }
 
     @Override
+    public long roundTripNanos() {
+        var open = session;
+        return open == null ? 0 : open.link.roundTripNanos();
+    }
+
+    @Override
     public boolean isRemote() {
         return true;
     }

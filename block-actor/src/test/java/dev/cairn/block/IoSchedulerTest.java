@@ -421,6 +421,20 @@ class IoSchedulerTest {
     }
 
     @RepeatedTest(SEEDS)
+    void a_long_link_is_full_and_short_although_its_far_end_is_slow_to_answer(RepetitionInfo run) {
+        isLink = true;
+        queue = new DeviceQueue("link", 4096, DeviceGate.REMOTE_BYTES_MAX, false);
+        queue.setRoundTripNanos(100 * MILLISECOND);
+        roundTripNanos = 160 * MILLISECOND;
+        nanosPerByte = 8e3 / List.of(200, 300, 500, 700).get((run.getCurrentRepetition() - 1) / 2);
+        var stream = deepStream(run.getCurrentRepetition() % 2 == 0);
+        var reads = smallReads();
+        measure();
+        assertThat(stream.shareOfDevice()).isGreaterThan(0.85);
+        assertThat(reads.longestMillis).as("two round trips and a call").isLessThan(300);
+    }
+
+    @RepeatedTest(SEEDS)
     void links_from_100_mbit_to_25_gbit_stay_full_and_short(RepetitionInfo run) {
         isLink = true;
         queue = new DeviceQueue("link", 4096, DeviceGate.REMOTE_BYTES_MAX, false);

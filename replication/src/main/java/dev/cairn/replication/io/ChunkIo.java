@@ -92,6 +92,7 @@ public final class ChunkIo {
     }
 
     final SequentialReads sequentialReads = new SequentialReads();
+    volatile long streamRoundTripNanos;
     private final Supplier<MountChunks> chunks;
     private final DeviceDirectory directory;
     private final DeviceUser user;
@@ -293,6 +294,7 @@ public final class ChunkIo {
         var _ = reply.whenComplete((_, _) -> {
             if (transfer.operation instanceof DeviceOperation.Write write && write.priority() == IoPriority.STREAM && !write.durable()) {
                 writeLatencies.record(transfer.device.getNr(), nowNanos() - beganNanos);
+                streamRoundTripNanos = device.open(user).roundTripNanos();
             }
             transfer.memory.close();
             caller.wake();

@@ -112,6 +112,12 @@ public final class ChunkedDevice implements BlockDevice {
         return pair != null ? pair.blocks() : io.chunks().look(map -> map.end(space));
     }
 
+    /// {@inheritDoc} It is that of the copy which has answered a stream's write last, and so mostly that of the farthest one.
+    @Override
+    public long roundTripNanos() {
+        return io.streamRoundTripNanos;
+    }
+
     /// {@inheritDoc} Any owned device may be out, and a call then waits for it.
     @Override
     public boolean isRemote() {

@@ -50,7 +50,8 @@ final class WriteBehind extends ForwardingDevice {
         super(device);
         this.clockNanos = clockNanos;
         this.writer = writer;
-        buffer = new WriteBuffer(device.blockBytes(), byteOffset -> device.sectorBlocks(byteOffset) > 1);
+        buffer = new WriteBuffer(device.blockBytes(), byteOffset -> device.sectorBlocks(byteOffset) > 1,
+                Runtime.getRuntime().maxMemory());
     }
 
     @Override
@@ -132,6 +133,7 @@ final class WriteBehind extends ForwardingDevice {
         }
         lock.lock();
         try {
+            buffer.setRoundTripNanos(device.roundTripNanos());
             // Nothing is lost, so a commit that meets this failure is tried again.
             buffer.ended(batch, failure == null ? null : new UnreachableException(
                     "an earlier write has failed, and is kept for another try: " + failure.getMessage(), failure), clockNanos.getAsLong());

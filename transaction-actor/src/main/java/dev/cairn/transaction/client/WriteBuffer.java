@@ -23,6 +23,10 @@ final class WriteBuffer {
     private static final int WINDOW_BYTES_MIN = 1600 << 10;
     /// The rest of the buffer is for the write that crosses this bound, and for small writes.
     private static final int WINDOW_BYTES_MAX = 8 << 20;
+    /// For a long round trip the window grows up to this, and the buffer with it. The link to one disk takes no more.
+    private static final int FILL_BYTES_MAX = 16 << 20;
+    /// Each replica's frames need as much again.
+    private static final int FILL_PART_OF_MEMORY = 16;
     /// Fewer queued bytes, in at most so many batches, wait for more bytes or for the flush.
     private static final int LARGE_BATCH_BYTES = 256 << 10;
     private static final int OPEN_BATCHES_MAX = 8;
@@ -34,6 +38,8 @@ final class WriteBuffer {
     private static final int BATCHES_MAX = 256;
     /// While so many are in flight, the next batch grows. A call that waits for batches begins all of them.
     private static final int RUNNING_MAX = 4;
+    /// A larger batch does not wait for those, if the link has room for it.
+    private static final int GROWN_BATCH_BYTES = BATCH_BYTES_MAX / 2;
     /// A batch gets room for so many times its bytes.
     private static final int GROWTH = 8;
 
@@ -72,17 +78,33 @@ final class WriteBuffer {
 
     private final int blockBytes;
     private final LongPredicate hasParityAt;
-    private final Throughput throughput = new Throughput(WINDOW_BYTES_MIN, WINDOW_BYTES_MAX);
+    private final Throughput throughput;
     /// Those that are not written yet, the oldest first.
     private final ArrayDeque<Batch> batches = new ArrayDeque<>();
     private long allocatedBytes;
+    private long roundTripNanos;
     private long lastNr;
     private int running;
     private boolean closed;
 
-    WriteBuffer(int blockBytes, LongPredicate hasParityAt) {
+    WriteBuffer(int blockBytes, LongPredicate hasParityAt, long directMemoryBytes) {
+        throughput = new Throughput(WINDOW_BYTES_MIN,
+                Math.clamp(directMemoryBytes / FILL_PART_OF_MEMORY, WINDOW_BYTES_MAX, FILL_BYTES_MAX));
         this.blockBytes = blockBytes;
         this.hasParityAt = hasParityAt;
+    }
+
+    void setRoundTripNanos(long nanos) {
+        roundTripNanos = nanos;
+    }
+
+    private long fillBytes() {
+        return throughput.fillBytes(roundTripNanos);
+    }
+
+    /// The memory that the window and the buffer get beyond their usual bounds.
+    private long extraBytes() {
+        return Math.max(0, fillBytes() - WINDOW_BYTES_MAX);
     }
 
     /// 0 if the write need not wait; otherwise the time after which all running batches count as stalled.
@@ -99,7 +121,8 @@ final class WriteBuffer {
             bytes += leftNanos < 0 || batch.isHeld() ? 0 : batch.bytes;
         }
         // Half a window keeps the links busy, and a commit has to wait for the disks too.
-        return bytes > throughput.windowBytes(Throughput.TARGET_DELAY_NANOS / 2) || allocatedBytes >= WINDOW_BYTES_MAX ? waitNanos : 0;
+        long windowBytes = Math.min(throughput.windowBytes(Throughput.TARGET_DELAY_NANOS / 2), WINDOW_BYTES_MAX);
+        return bytes > Math.max(windowBytes, fillBytes()) || allocatedBytes >= WINDOW_BYTES_MAX + extraBytes() ? waitNanos : 0;
     }
 
     /// Returns how many bytes the buffer has taken. No batch may overlap them.
@@ -155,7 +178,7 @@ final class WriteBuffer {
             return true;
         }
         long capacityBytes = Math.max(bytes, Math.min(GROWTH * bytes, BATCH_BYTES_MAX));
-        if (allocatedBytes - batch.capacityBytes() + capacityBytes > BUFFER_BYTES) {
+        if (allocatedBytes - batch.capacityBytes() + capacityBytes > BUFFER_BYTES + extraBytes()) {
             return false;
         }
         var larger = new TransferMemory(capacityBytes);
@@ -172,8 +195,12 @@ final class WriteBuffer {
 
     /// The batch that should leave although no call waits for it.
     @Nullable Batch due() {
-        if (closed || running >= RUNNING_MAX) {
+        if (closed) {
             return null;
+        }
+        if (running >= RUNNING_MAX) {
+            return running >= fillBytes() / GROWN_BATCH_BYTES ? null
+                    : first(batch -> batch.state == State.QUEUED && batch.mayLeave && batch.bytes > GROWN_BATCH_BYTES);
         }
         long readyBytes = 0;
         long heldBytes = 0;

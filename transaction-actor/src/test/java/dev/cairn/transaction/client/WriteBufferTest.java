@@ -19,7 +19,7 @@ class WriteBufferTest {
 
     private record Answer(long atNanos, Batch batch) {}
 
-    private final WriteBuffer buffer = new WriteBuffer(4096, _ -> false);
+    private final WriteBuffer buffer = new WriteBuffer(4096, _ -> false, 1024 * MIB);
     private final PriorityQueue<Answer> answers = new PriorityQueue<>(Comparator.comparingLong(Answer::atNanos));
     private double nanosPerByte = 8;
     private long roundTripNanos = MILLISECOND;
@@ -41,6 +41,7 @@ class WriteBufferTest {
     /// Returns the part of the link's speed that the program has got.
     private double stream(long bytes) {
         long beganNanos = Math.max(nowNanos, busyUntilNanos);
+        buffer.setRoundTripNanos(roundTripNanos);
         longestWaitNanos = 0;
         longestDrainNanos = 0;
         for (long end = byteOffset + bytes; byteOffset < end; byteOffset += PIECE.byteSize()) {
@@ -86,6 +87,40 @@ class WriteBufferTest {
         stream(32 * MIB);
         assertThat(stream(128 * MIB)).isGreaterThan(0.9);
         assertThat(longestDrainNanos).isLessThan(140 * MILLISECOND);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"100, 100", "1000, 100", "1000, 30", "10000, 10", "25000, 3"})
+    void the_window_grows_until_it_fills_a_long_link(int megabitsPerSecond, long roundTripMillis) {
+        nanosPerByte = 8e3 / megabitsPerSecond;
+        roundTripNanos = roundTripMillis * MILLISECOND;
+        stream(160 * MIB);
+
+        assertThat(stream(64 * MIB)).isGreaterThan(0.9);
+        assertThat(longestDrainNanos).isLessThan(140 * MILLISECOND + transferNanos(MIB));
+    }
+
+    @Test
+    void a_slow_link_gets_no_longer_queue_for_being_far() {
+        nanosPerByte = 500;
+        stream(16 * MIB);
+        long nearNanos = longestDrainNanos;
+        roundTripNanos = 100 * MILLISECOND;
+
+        stream(16 * MIB);
+
+        assertThat(longestDrainNanos).isLessThanOrEqualTo(nearNanos);
+    }
+
+    @Test
+    void a_link_that_could_hold_more_gets_only_the_bound_of_memory() {
+        nanosPerByte = 0.1;
+        roundTripNanos = 100 * MILLISECOND;
+
+        stream(256 * MIB);
+
+        assertThat(buffer.all(_ -> true).stream().mapToLong(batch -> batch.memory.segment().byteSize()).sum())
+                .isBetween(12 * MIB, 17 * MIB);
     }
 
     @Test
