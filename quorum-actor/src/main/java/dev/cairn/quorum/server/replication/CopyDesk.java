@@ -20,7 +20,6 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.DeviceTransitions;
-import dev.cairn.replication.map.Losses;
 import dev.cairn.replication.map.OverwriteRule;
 import dev.cairn.replication.map.VerificationState;
 import dev.cairn.replication.planner.Spread;
@@ -336,16 +335,6 @@ final class CopyDesk {
         return repairable(copies).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0);
     }
 
-    /// The former copies of a conversion do not catch up after an outage. So whatever they miss makes their whole chunk urgent.
-    private long completeSources(Role space, Extent first) {
-        var map = maps.map();
-        var chunk = map.chunkAt(space, first.start());
-        var blocks = chunk.hasOtherCodeThan(chunk.widestK()) ? chunk.blocks() : first;
-        var complete = map.copiesIn(chunk);
-        complete.removeIf(copy -> map.missesAny(copy, blocks));
-        return Losses.fatal(complete, complete::indexOf);
-    }
-
     /// The copies that miss blocks, by the number of sources for their first ones. Equals are mixed, so that jobs go to many devices.
     private List<Copy> queue() {
         var map = maps.map();
@@ -353,7 +342,8 @@ final class CopyDesk {
         if (queueVersion != map.version() && (count <= COPIES_PER_CLAIM || queueAgeTicks >= Math.max(1, count / COPIES_PER_TICK))) {
             var ranks = new TreeMap<Long, List<Copy>>();
             map.missing().keySet().stream().filter(map::isIn).forEach(copy -> {
-                long sources = completeSources(copy.space(), map.missing(copy).within(0, Long.MAX_VALUE, 1).getFirst());
+                var first = map.missing(copy).within(0, Long.MAX_VALUE, 1).getFirst();
+                long sources = FragmentRules.completeSources(map, copy.space(), first);
                 ranks.computeIfAbsent(2 * sources + (copy.space() == Role.METADATA ? 0 : 1), _ -> new ArrayList<>()).add(copy);
             });
             ranks.values().forEach(equals -> Collections.shuffle(equals, new Random(map.version())));
@@ -406,7 +396,8 @@ final class CopyDesk {
                     : obtainable(rid, targets, sources, FragmentRules.blank(map, part, copy, missing).toList(), distance, phase);
         }
         return blocks.isEmpty() ? Optional.empty()
-                : Optional.of(new Candidate(copy, targets, blocks, completeSources(copy.space(), blocks.getFirst()), distance, phase));
+                : Optional.of(new Candidate(copy, targets, blocks,
+                        FragmentRules.completeSources(map, copy.space(), blocks.getFirst()), distance, phase));
     }
 
     private ExtentSet share(long rid, Role space) {

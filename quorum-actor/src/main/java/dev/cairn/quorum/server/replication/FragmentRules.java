@@ -1,11 +1,13 @@
 package dev.cairn.quorum.server.replication;
 
 import dev.cairn.allocator.ExtentSet;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.CopyBlocks;
 import dev.cairn.replication.map.Chunk;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
+import dev.cairn.replication.map.Losses;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.NullMarked;
@@ -82,5 +84,14 @@ final class FragmentRules {
                 remnants.add(ChunkMap.message(copy, held));
             }
         }
+    }
+
+    /// The former copies of a conversion do not catch up after an outage. So whatever they miss makes their whole chunk urgent.
+    static long completeSources(ChunkMap map, Role space, Extent first) {
+        var chunk = map.chunkAt(space, first.start());
+        var blocks = chunk.hasOtherCodeThan(chunk.widestK()) ? chunk.blocks() : first;
+        var complete = map.copiesIn(chunk);
+        complete.removeIf(copy -> map.missesAny(copy, blocks));
+        return Losses.fatal(complete, complete::indexOf);
     }
 }
