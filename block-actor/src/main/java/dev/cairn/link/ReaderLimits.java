@@ -1,5 +1,6 @@
 package dev.cairn.link;
 
+import dev.cairn.util.TokenBucket;
 import java.time.Duration;
 import org.jspecify.annotations.NullMarked;
 

@@ -25,6 +25,7 @@ import dev.cairn.proto.ReleaseLocks;
 import dev.cairn.proto.RenewLease;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.WriteReport;
+import dev.cairn.util.TokenBucket;
 import java.time.Duration;
 import java.util.List;
 import java.util.SplittableRandom;

@@ -1,6 +1,6 @@
 package dev.cairn.transaction.mount;
 
-import dev.cairn.link.TokenBucket;
+import dev.cairn.util.TokenBucket;
 import java.time.Duration;
 import org.jspecify.annotations.NullMarked;
 

@@ -1,6 +1,5 @@
 package dev.cairn.quorum.server.core;
 
-import dev.cairn.link.TokenBucket;
 import dev.cairn.proto.ServerEvent.MountGone.Cause;
 import dev.cairn.quorum.server.decision.BackgroundWorkers;
 import dev.cairn.quorum.server.decision.DecisionDraft;
@@ -10,6 +9,7 @@ import dev.cairn.quorum.server.decision.NodeTable;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.quorum.state.SlotId;
+import dev.cairn.util.TokenBucket;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Comparator;

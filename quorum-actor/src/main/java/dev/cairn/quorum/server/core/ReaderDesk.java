@@ -1,7 +1,6 @@
 package dev.cairn.quorum.server.core;
 
 import dev.cairn.link.ReaderFilter;
-import dev.cairn.link.TokenBucket;
 import dev.cairn.proto.ContentsAnswer;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer;
@@ -18,6 +17,7 @@ import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.FileLocks;
 import dev.cairn.transaction.Tx;
+import dev.cairn.util.TokenBucket;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;

@@ -1,11 +1,11 @@
 package dev.cairn.quorum.server.core;
 
 import dev.cairn.link.ReaderFilter;
-import dev.cairn.link.TokenBucket;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.util.TokenBucket;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;

@@ -1,4 +1,4 @@
-package dev.cairn.link;
+package dev.cairn.util;
 
 import java.time.Duration;
 import org.jspecify.annotations.NullMarked;
