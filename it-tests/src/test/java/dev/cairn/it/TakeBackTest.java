@@ -214,7 +214,7 @@ class TakeBackTest extends OnTwoMounts {
 
                 @Override
                 public void failed(Path path, String why) {
-                    System.out.println(path + ": " + why);
+                    throw new AssertionError(path + " is blamed: " + why);
                 }
             }).run(a);
         }

@@ -273,6 +273,8 @@ public final class RestoreExecutor {
             work.run(step);
             return true;
         } catch (IOException e) {
+            // If the node has died, every further step would fail with a line of its own.
+            orAbort(losses()::requireNoLoss);
             leaveAlone(step);
             listener.failed(RestorePlan.path(step), RestorePlan.reason(e));
             return false;
