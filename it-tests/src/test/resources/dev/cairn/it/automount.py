@@ -39,7 +39,7 @@ control = os.open("client", os.O_RDONLY)
 program = subprocess.Popen(["cat", "client/file"], stdout=subprocess.PIPE, text=True, start_new_session=True)
 token = struct.unpack_from("iiI", os.read(requests, 512))[2]
 
-mount = subprocess.Popen([LAUNCHER, "mount", "-o", "ro,secret=key,state=client-state,_netdev,nofail", "127.0.0.1:/", "/run/client"],
+mount = subprocess.Popen([LAUNCHER, "mount", "-o", "ro,secret=key,state=client-state,_netdev,retry=9", "127.0.0.1:/", "/run/client"],
                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 assert any("waiting for the cluster" in line for line in mount.stderr), "the command has ended without its cluster"
 os.kill(member, signal.SIGCONT)

@@ -4,6 +4,7 @@ import dev.cairn.link.LinkException;
 import dev.cairn.link.LinkRefusedException;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.cli.Progress;
+import dev.cairn.node.config.LogSetup;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.secret.SecretKeeper;
@@ -28,6 +29,8 @@ final class ClusterWait {
             return;
         }
         TrustedPath.require(served.secret());
+        // The line of progress says the same as the link's warnings.
+        LogSetup.level(NodeConfig.LogLevel.ERROR);
         var trouble = new AtomicReference<>("no slot has answered yet");
         try (var secrets = SecretKeeper.of(served.secret(), state)) {
             progress.during(() -> "waiting for the cluster: " + trouble.get(), () -> new Poll(within, PAUSE).until(() -> {

@@ -67,10 +67,14 @@ final class MountArguments {
         return arguments.toConfig(Set.of());
     }
 
-    /// For how long a client waits for its cluster before it starts its node. With `nofail` no boot waits for that.
-    static Duration retry(List<String> texts) {
+    /// For how long a client waits for its cluster before it starts its node. Nothing waits for a mount unit with `nofail`, but
+    /// somebody does wait for `mount -a`.
+    ///
+    /// @param cgroups the text of /proc/self/cgroup
+    static Duration retry(List<String> texts, String cgroups) {
+        boolean isMountUnit = cgroups.lines().anyMatch(line -> line.endsWith(".mount"));
         var minutes = options(texts).filter(option -> option.startsWith(RETRY)).map(option -> option.substring(RETRY.length())).reduce((_, last) -> last);
-        if (minutes.isEmpty()) return options(texts).anyMatch("nofail"::equals) ? RETRY_WITH_NOFAIL : Duration.ZERO;
+        if (minutes.isEmpty()) return isMountUnit && options(texts).anyMatch("nofail"::equals) ? RETRY_WITH_NOFAIL : Duration.ZERO;
         if (!minutes.get().matches("[0-9]{1,7}")) throw new IllegalArgumentException("option retry is '" + minutes.get() + "': want a number of minutes");
         return Duration.ofMinutes(Long.parseLong(minutes.get()));
     }
@@ -163,7 +167,7 @@ final class MountArguments {
             if (!setting.options.isEmpty()) text.append(row(setting.options, setting.help));
         return text + row("norecall", "reading offline contents fails with ENODATA instead of recalling them; 'cairn stage' still recalls")
                 + row("gateway, nogateway", "for SMB, NFS and S3 servers: what they acknowledge survives a crash; includes dos_offline")
-                + row("retry=MINUTES", "with HOST:/, wait so much longer than a minute for the cluster; default: 0, or 10000 with nofail")
+                + row("retry=MINUTES", "with HOST:/, wait so much longer than a minute for the cluster; default: 0, or 10000 when systemd mounts with nofail")
                 + row("dos_offline", "Samba shows offline files with the offline attribute")
                 + row("norebind, rebind", "whether bind mounts, as in containers, stay dead when the node is back; default: rebind")
                 + row("dirsync, sync", "changes of names and xattrs, or all changes, are durable before the call returns")

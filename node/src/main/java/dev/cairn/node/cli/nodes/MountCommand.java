@@ -1,6 +1,7 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountTable;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.ContainerChecks;
@@ -50,7 +51,7 @@ final class MountCommand extends Cairn.Subcommand {
     public void run() throws IOException {
         var dir = environment().absolute(dirArgument);
         var parsed = parsed(() -> MountArguments.parse(source, options, dir, environment()));
-        var retry = parsed(() -> MountArguments.retry(options));
+        var retry = parsed(() -> MountArguments.retry(options, ProcFiles.text(Path.of("/proc/self/cgroup"))));
         StaleMounts.release(environment(), progress());
         StaleMounts.detach(dir, progress());
         if (!Files.isDirectory(dir)) throw new CommandFailure(dir + " is not a directory: make it first");

@@ -112,9 +112,11 @@ class MountArgumentsTest {
 
     @Test
     void a_client_from_fstab_waits_for_its_cluster() {
-        assertThat(MountArguments.retry(List.of("ro,_netdev"))).isZero();
-        assertThat(MountArguments.retry(List.of("ro,nofail"))).hasMinutes(10_000);
-        assertThat(MountArguments.retry(List.of("nofail", "retry=2"))).hasMinutes(2);
-        assertThatThrownBy(() -> MountArguments.retry(List.of("retry=1h"))).hasMessageContaining("number of minutes");
+        var unit = "0::/system.slice/archive.mount\n";
+        assertThat(MountArguments.retry(List.of("nofail"), "0::/system.slice/cloud-init.service\n")).as("mount -a").isZero();
+        assertThat(MountArguments.retry(List.of("ro,_netdev"), unit)).isZero();
+        assertThat(MountArguments.retry(List.of("ro,nofail"), unit)).hasMinutes(10_000);
+        assertThat(MountArguments.retry(List.of("nofail", "retry=2"), "")).hasMinutes(2);
+        assertThatThrownBy(() -> MountArguments.retry(List.of("retry=1h"), unit)).hasMessageContaining("number of minutes");
     }
 }
