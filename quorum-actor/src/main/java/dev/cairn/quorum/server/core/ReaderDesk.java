@@ -12,7 +12,6 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.UsersFound;
 import dev.cairn.quorum.server.decision.DecisionDraft;
-import dev.cairn.quorum.server.replication.ChunkDesks;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.FileLocks;
@@ -60,15 +59,12 @@ final class ReaderDesk {
     private final LockTable locks;
     private final FileLockDesk fileLocks;
     private final OpenFilesDesk openFiles;
-    private final ChunkDesks chunks;
     private final ManifestNews manifest;
     private final FormatDesk formats;
     private final ReaderQuotas quotas;
     /// These two by the first rid of the key.
     private final Map<Long, TokenBucket> newMounts = new HashMap<>();
     private final Map<Long, Integer> evictions = new HashMap<>();
-    /// By rid, the version of the chunk map that the reader has to settle next.
-    private final Map<Long, Long> owedVersions = new HashMap<>();
     /// For how long each has lasted while its reader was heard.
     private Map<Debt, Long> owedNanos = Map.of();
     /// When a writer's program has last tried to get a lock from readers.
@@ -80,7 +76,7 @@ final class ReaderDesk {
     private long tickNanos;
     private boolean hasClosedOrphan;
 
-    ReaderDesk(ServerState state, LeaseDesk leases, LockTable locks, FileLockDesk fileLocks, OpenFilesDesk openFiles, ChunkDesks chunks,
+    ReaderDesk(ServerState state, LeaseDesk leases, LockTable locks, FileLockDesk fileLocks, OpenFilesDesk openFiles,
             ManifestNews manifest, FormatDesk formats, ReaderQuotas quotas) {
         this.formats = formats;
         this.state = state;
@@ -88,7 +84,6 @@ final class ReaderDesk {
         this.locks = locks;
         this.fileLocks = fileLocks;
         this.openFiles = openFiles;
-        this.chunks = chunks;
         this.manifest = manifest;
         this.quotas = quotas;
         fileLocks.holdBack(lock -> state.isReader(lock.getRid()) && !overdue.inTheWay(lock).isEmpty());
@@ -209,15 +204,9 @@ final class ReaderDesk {
 
     private List<Debt> debts(List<Long> readers) {
         var debts = new ArrayList<Debt>();
-        var lagging = chunks.awaited();
-        owedVersions.entrySet().removeIf(owed -> !lagging.contains(owed.getKey())
-                || chunks.maps.hasSettled(owed.getKey(), owed.getValue()));
         for (long rid : readers) {
             if (locks.isUnknown(rid)) {
                 debts.add(new Debt(rid, "the list of its locks", 0, 0));
-            }
-            if (lagging.contains(rid)) {
-                debts.add(new Debt(rid, "a change of the chunk map", 0, owedVersions.computeIfAbsent(rid, _ -> state.chunks().version())));
             }
         }
         for (var effect : locks.unanswered()) {

@@ -125,7 +125,7 @@ public final class ServerCore {
                 archive, freeing, chunks, new MountAdmission(state));
         surveys = new ActivitySurveys(state, leases, formats, fileLocks);
         confirmations = new ConfirmationDesk(state, leases, handovers, nodes, mounts);
-        readers = new ReaderDesk(state, leases, lockTable, fileLocks, openFiles, chunks, manifest, formats,
+        readers = new ReaderDesk(state, leases, lockTable, fileLocks, openFiles, manifest, formats,
                 new ReaderQuotas(state, settings, lockTable, fileLocks, archive, horizon));
         clientKeys = new ClientKeyDesk(state, readers);
     }

@@ -135,6 +135,18 @@ public final class DeviceDesk {
                 putOut(draft, device, "it has not confirmed a fence");
             }
         }
+        refuseOutdatedReads();
+    }
+
+    /// A slow or sleeping reader would read a dropped copy's place. The gates refuse that, so nobody has to wait for it or evict it.
+    private void refuseOutdatedReads() {
+        long version = maps.dropThatReadersLack();
+        if (version > 0 && maps.map().hasOwnedDevices()) {
+            gateVersion = Math.max(gateVersion, version);
+            if (ownedAndIn().stream().allMatch(device -> watch(device).gateVersion >= version)) {
+                maps.gated(version);
+            }
+        }
     }
 
     public void processEnded(DecisionDraft draft, List<ProcessEnded.Node> ended) {

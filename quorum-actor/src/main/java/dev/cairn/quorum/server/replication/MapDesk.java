@@ -44,6 +44,8 @@ public final class MapDesk {
     private final Map<Copy, Long> shrunkIn = new HashMap<>();
     private long termVersion;
     private long droppedIn;
+    /// No device takes a call under an earlier version.
+    private long gatedVersion;
     private BiConsumer<Copy, Extent> touched = (_, _) -> {};
 
     /// @param lives whether a mount is registered and not given up. One that is given up hears of no newer map
@@ -205,19 +207,15 @@ public final class MapDesk {
 
     // ---- barriers
 
-    /// A mount that is given up counts until it is gone, because it may write until then.
+    /// A mount that is given up counts until it is gone, because it may write until then. A reader has no writes.
     long settledVersion() {
-        return state.mounts().keySet().stream().mapToLong(this::settledBy).min().orElse(map().version());
+        return state.writers().keySet().stream().mapToLong(this::settledBy).min().orElse(map().version());
     }
 
     /// A write does not depend on generations, so a mount need not have heard of those.
     private long settledBy(long rid) {
         long version = settled.getOrDefault(rid, 0L);
         return version >= state.mapChanges.significantVersion() ? map().version() : version;
-    }
-
-    public boolean hasSettled(long rid, long version) {
-        return settledBy(rid) >= version;
     }
 
     /// A mount that has just registered has made no call yet.
@@ -227,7 +225,7 @@ public final class MapDesk {
 
     /// The mounts that keep the current version from being settled.
     Set<Long> lagging() {
-        return state.mounts().keySet().stream().filter(rid -> settledBy(rid) < map().version())
+        return state.writers().keySet().stream().filter(rid -> settledBy(rid) < map().version())
                 .collect(Collectors.toCollection(HashSet::new));
     }
 
@@ -241,8 +239,18 @@ public final class MapDesk {
         return Math.max(Math.max(missingSince(copy), shrunkIn.getOrDefault(copy, 0L)), map().device(copy.device()).getSinceVersion());
     }
 
-    /// Whether the places of dropped copies may be used again: no mount writes to them any more.
+    /// Whether the places of dropped copies may be used again: no mount writes to them any more, or trusts what it reads there.
     boolean placesAreFree() {
-        return settledVersion() >= droppedIn;
+        var users = gatedVersion >= droppedIn ? state.writers() : state.mounts();
+        return users.keySet().stream().allMatch(rid -> settledBy(rid) >= droppedIn);
+    }
+
+    /// The version of the last drop if only readers have yet to hear of it, or else 0.
+    long dropThatReadersLack() {
+        return !placesAreFree() && settledVersion() >= droppedIn ? droppedIn : 0;
+    }
+
+    void gated(long version) {
+        gatedVersion = version;
     }
 }
