@@ -73,6 +73,13 @@ public final class LinkClient implements AutoCloseable {
         return client;
     }
 
+    /// Connects only when somebody asks for the [#link].
+    public static LinkClient onDemand(LinkSettings settings, List<InetSocketAddress> addresses) {
+        var client = new LinkClient(settings, addresses);
+        client.dormant.set(true);
+        return client;
+    }
+
     /// The link that there is, or the next one. Fails with a [LinkRefusedException] when no address lets this node in; it goes on
     /// trying all the same, for whoever asks again. One that cannot be reached is waited for without end: [#trouble] says why.
     public CompletionStage<Link> link() {

@@ -15,13 +15,13 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Tag("exclusive")
 class SlowClientTest {
     @ParameterizedTest
-    @ValueSource(strings = {"key", "secret"})
-    void a_slow_stream_delays_no_create_and_leaves_no_stale_page(String credential) throws IOException {
+    @ValueSource(strings = {"key", "secret", "pair"})
+    void a_slow_stream_delays_no_create_and_leaves_no_stale_page(String kind) throws IOException {
         assumeTrue(Posix.isRoot() && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
         DebianTool.assumeThere("tc", "iproute2");
         try (var scratch = new Scratch()) {
             System.out.println(TestVolume.program(Duration.ofMinutes(6), "bash", "slow-client.sh", TestVolume.launcher(), scratch.dir,
-                    credential).orFail().out());
+                    kind).orFail().out());
         }
     }
 }

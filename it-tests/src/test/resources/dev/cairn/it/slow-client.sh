@@ -1,5 +1,5 @@
 #!/bin/bash
-# slow-client.sh LAUNCHER DIR key|secret: a client streams a file at 8 Mbit/s, while a member changes its directory. See SlowClientTest.
+# slow-client.sh LAUNCHER DIR key|secret|pair: a client streams at 8 Mbit/s, while a member changes the directory. See SlowClientTest.
 set -eEuo pipefail
 # The end of the pid namespace ends the nodes.
 [ $$ = 1 ] || exec unshare --net --pid --kill-child --mount-proc bash "$0" "$@"
@@ -18,7 +18,13 @@ for link in lo near; do ip link set "$link" up; done
 for link in lo far; do ip -n far link set "$link" up; done
 
 truncate -s 300M disk1 disk2
-"$cairn" up --state member-state --listen 192.0.2.1 --device disk1 --device disk2 member >/dev/null
+if [ "$3" = pair ]; then
+    mkdir member
+    "$cairn" mkfs -Q 0,192.0.2.1,12345 disk1 disk2 >/dev/null
+    "$cairn" mount -o quorum_slot_nr=0,metadev_path=disk1,state=member-state disk2 member
+else
+    "$cairn" up --state member-state --listen 192.0.2.1 --device disk1 --device disk2 member >/dev/null
+fi
 mkdir client member/films
 head -c 16M /dev/urandom >first
 head -c 16M /dev/urandom >second
@@ -38,20 +44,34 @@ nsenter --net=/run/netns/far "$cairn" mount -o "$access,secret=key,state=client-
 slow_down() { tc qdisc add dev near root tbf rate 8mbit burst 32k latency 50ms; }
 sent() { tc -s qdisc show dev near | awk '/Sent/ { print $2 }'; }
 await_megabytes() { until [ "$(sent)" -ge $(($1 << 20)) ]; do sleep 0.1; done; }
+tcp_timeouts() { nstat -asz TcpExtTCPTimeouts | awk '/Timeouts/ { print $2 }'; }
+
+# The full queue may drop a revocation several times in a row. A create counts unless TCP has waited for such a packet.
+create_at_megabytes() {
+    local nr began millis timeouts counted=0
+    for nr; do
+        await_megabytes "$nr"
+        timeouts=$(tcp_timeouts) began=$(date +%s%3N)
+        : >"member/films/new$began"
+        millis=$(($(date +%s%3N) - began)) timeouts=$(($(tcp_timeouts) - timeouts))
+        echo "a create took $millis ms, with $timeouts timeouts of TCP"
+        if [ $timeouts = 0 ]; then
+            [ $millis -lt 1000 ]
+            counted=$((counted + 1))
+        fi
+    done
+    [ $((2 * counted)) -ge $# ]
+}
+
+# The first hand-over of a lock loads its classes.
+ls client >/dev/null
+: >member/warms-up
 
 slow_down
 cmp first client/films/film &
-for nr in 4 6 8 10 12; do
-    await_megabytes $nr
-    began=$(date +%s%3N)
-    : >member/films/new$nr
-    echo $(($(date +%s%3N) - began))
-done >millis
+create_at_megabytes {3..12}
 tc qdisc del dev near root
 wait $!
-echo "milliseconds for a create: $(xargs <millis)"
-# A busy test machine may delay one.
-[ "$(sort -n millis | sed -n 4p)" -lt 1000 ]
 
 # Reads are under way while the file gets other blocks. A mapping sees what they leave in the cache, because it asks for no attributes.
 : >member/films/drops-the-cache
@@ -66,6 +86,7 @@ open("overwritten").read()
 assert mapping[:] == open("second", "rb").read()' &
 await_megabytes 1
 dd if=second of=member/films/film bs=16M conv=notrunc,fsync
+create_at_megabytes 4 5 6
 head -c 64M /dev/zero >member/reuses-the-blocks
 tc qdisc del dev near root
 : >overwritten

@@ -16,6 +16,10 @@ import dev.cairn.transaction.ReadTx;
 
 /// READ.
 final class ReadCall implements Call {
+    /// One change or move of the file must not make writers wait for a whole read-ahead. A further transfer keeps its pin, or a file
+    /// that keeps changing could never be read.
+    private static final int UNPINNED_TRANSFERS_MAX = 2;
+
     private final Request request;
     private final Calls calls;
     private final DataPlan plan;
@@ -24,8 +28,7 @@ final class ReadCall implements Call {
     private boolean planned;
     /// Not null: the payload has bytes that came without a pin.
     private ReadStamp unconfirmed;
-    /// A second transfer keeps its pin, or a file that keeps changing could never be read.
-    private boolean keepsPin;
+    private int unpinnedTransfers;
 
     ReadCall(Request request) {
         this.request = request;
@@ -77,7 +80,7 @@ final class ReadCall implements Call {
     private void transfer() {
         DeviceException failure = null;
         boolean hasBytes = false;
-        if (!keepsPin && plan.pin() != null) calls.runningReads.begin(request);
+        if (unpinnedTransfers < UNPINNED_TRANSFERS_MAX && plan.pin() != null) calls.runningReads.begin(request);
         try {
             calls.prefetcher.read(Prefetcher.LIVE, plan, request.buffer.payload(), request);
             hasBytes = true;
@@ -86,7 +89,7 @@ final class ReadCall implements Call {
         } finally {
             if (calls.runningReads.end(request)) {
                 unconfirmed = hasBytes ? ReadStamp.of(plan) : null;
-                keepsPin = hasBytes || failure != null;
+                if (hasBytes || failure != null) unpinnedTransfers++;
                 planned = false;
                 plan.release();
             }

@@ -35,6 +35,7 @@ public final class RemoteQuorum implements ServerAccess {
 
     private final ActorSystem<?> system;
     private final LinkClient client;
+    private final LinkClient blocks;
     private final Worker looking = new Worker("slot-watch", LOOK_AGAIN, this::see);
     private final List<InetSocketAddress> hosts;
     private final List<Consumer<SlotTable>> followers = new CopyOnWriteArrayList<>();
@@ -47,6 +48,7 @@ public final class RemoteQuorum implements ServerAccess {
         this.slots = slots;
         var server = new RemoteServer(system, fsid, !hosts.isEmpty());
         client = LinkClient.start(new LinkSettings(fsid, keyring, Map.of(ServerService.NUMBER, server)), links());
+        blocks = LinkClient.onDemand(new LinkSettings(fsid, keyring, Map.of()), links());
         server.connect(client);
         looking.start();
     }
@@ -95,6 +97,7 @@ public final class RemoteQuorum implements ServerAccess {
         if (said.label().slots().version() <= slots.version()) return;
         slots = said.label().slots();
         client.use(links());
+        blocks.use(links());
         followers.forEach(follower -> follower.accept(slots));
     }
 
@@ -108,9 +111,9 @@ public final class RemoteQuorum implements ServerAccess {
         return List.of(client);
     }
 
-    /// For blocks.
+    /// For blocks. On the server's link, a stream would hold up revocations and the renewals of the lease.
     public LinkClient client() {
-        return client;
+        return blocks;
     }
 
     @Override
@@ -147,11 +150,12 @@ public final class RemoteQuorum implements ServerAccess {
     public void stop() {
         looking.close();
         client.close();
+        blocks.close();
         Termination.finish(system);
     }
 
     @Override
     public boolean isRefused() {
-        return client().isRefused();
+        return client.isRefused();
     }
 }
