@@ -8,6 +8,9 @@ import org.jspecify.annotations.NullMarked;
 /// Mounts send its words to the server, so the bit of a group must never change.
 @NullMarked
 public final class GroupFilter {
+    /// No inode and no group has this number. See [dev.cairn.proto.AskInUse#getWantsRootFiles].
+    public static final long NO_ROOT_FILES = -1;
+
     /// A prime, because the mounts get their groups in ranges whose size is a power of two.
     private static final int BITS = 65_521;
 

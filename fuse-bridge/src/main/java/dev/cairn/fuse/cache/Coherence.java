@@ -1,6 +1,7 @@
 package dev.cairn.fuse.cache;
 
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Inodes;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.transaction.GroupFilter;
 import dev.cairn.util.Threads;
@@ -197,6 +198,10 @@ public final class Coherence {
         var used = Arrays.stream(inos).filter(ino -> !known.unlinked(ino) && !abandonIfUnused(ino)).toArray();
         for (long ino : used) unlinkedElsewhere(ino);
         return LongStream.concat(Arrays.stream(used), Arrays.stream(inos).filter(reclaimer::keeps)).distinct().toArray();
+    }
+
+    public boolean usesRootFiles() {
+        return LongStream.range(Inode.ROOT_INO + 1, Inodes.GROUP).anyMatch(ino -> known.known(ino) || reclaimer.keeps(ino));
     }
 
     /// On another thread, because the kernel may know millions of inodes.

@@ -71,6 +71,11 @@ public abstract class KernelListener implements MountListener {
     }
 
     @Override
+    public final boolean mayUseRootFiles() {
+        return kernel == null || kernel.usesRootFiles();
+    }
+
+    @Override
     public final void fileLocksRevoked(List<FileLock> locks) {
         if (kernel == null) return;
         calls.losses.recordRevoked(locks);

@@ -62,6 +62,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.stream.LongStream;
 
 /// One machine: a mount with its connections and devices, its [Kernel], and the [Programs] that work there.
 final class Machine extends Cluster.Process implements MountListener {
@@ -483,6 +484,11 @@ final class Machine extends Cluster.Process implements MountListener {
         var groups = new GroupFilter();
         kernel.all().forEach(groups::addInode);
         then.accept(groups);
+    }
+
+    @Override
+    public boolean mayUseRootFiles() {
+        return LongStream.range(Inode.ROOT_INO + 1, Tx.GROUP_INODES).anyMatch(kernel::knows);
     }
 
     @Override

@@ -8,8 +8,10 @@ import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.ClientKeyRecord;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.DevicesHeard;
+import dev.cairn.proto.ManageClients;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
@@ -118,6 +120,14 @@ final class Crowd implements AutoCloseable {
 
     long newRid() {
         return ++lastRid;
+    }
+
+    /// Returns its id.
+    long addKey(String name) {
+        var key = ClientKeyRecord.newBuilder().setId(newRid() << Integer.SIZE).setName(name);
+        var answer = ask(Server.request().setManageClients(ManageClients.newBuilder().setSecretId(1).setAdd(key)));
+        assertThat(answer.getRefused().getWhy()).isEmpty();
+        return key.getId();
     }
 
     /// Runs the task again and again, from a random moment on.

@@ -3,6 +3,7 @@ package dev.cairn.it.copies;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.TestSeeds;
+import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.CopiesPoll;
@@ -96,10 +97,12 @@ class CrowdHistoryTest {
     }
 
     private static void play(Crowd crowd) {
-        var idle = new ArrayList<>(crowd.addClients(30, CrowdMount.Kind.READ_ONLY));
+        var idle = new ArrayList<>(crowd.addClients(15, CrowdMount.Kind.READ_ONLY));
+        idle.addAll(crowd.addClients(15, CrowdMount.Kind.READER));
         assertThat(crowd.state.mountCount()).as("mounts with a share").isEqualTo(Crowd.MACHINES);
         idle.addAll(crowd.addClients(25, CrowdMount.Kind.CLIENT));
-        var sleepers = crowd.addClients(8, CrowdMount.Kind.CLIENT);
+        var sleepers = new ArrayList<>(crowd.addClients(4, CrowdMount.Kind.CLIENT));
+        sleepers.addAll(crowd.addClients(4, CrowdMount.Kind.READER));
         var busy = crowd.addClients(5, CrowdMount.Kind.CLIENT);
         // The last one is remounted writable.
         var writers = Stream.of(busy, crowd.addClients(2, CrowdMount.Kind.OLD), List.of(crowd.mounts.getFirst(), idle.removeFirst()))
@@ -124,7 +127,50 @@ class CrowdHistoryTest {
         sleepers.forEach(mount -> mount.silent = false);
         sleepers.forEach(CrowdMount::connected);
         crowd.awaitMounts();
+        measure(crowd, () -> busy.getFirst().appendAndUnlink(busy.getFirst().directory));
+        assertAtMost("messages to an idle client for an append and an unlink", (double) most(idle, counts -> counts.questions), 0);
         assertAllAgree(crowd, writers);
+    }
+
+    @Test
+    void only_the_first_unlink_in_the_root_asks_the_other_mounts() {
+        try (var crowd = new Crowd(1, 3, 6)) {
+            var idle = crowd.addClients(5, CrowdMount.Kind.READER);
+            startCreating(crowd, crowd.mounts.subList(0, 3));
+            crowd.pass(3);
+            crowd.mounts.getFirst().appendAndUnlink(Inode.ROOT_INO);
+            measure(crowd, () -> crowd.mounts.getFirst().appendAndUnlink(Inode.ROOT_INO));
+            assertThat(most(idle, counts -> counts.questions)).isZero();
+        }
+    }
+
+    @Test
+    void neither_a_snapshot_nor_a_rebuild_waits_for_a_sleeping_reader_or_evicts_it() {
+        try (var crowd = new Crowd(1, 3, 6)) {
+            var writers = List.copyOf(crowd.mounts);
+            var reader = crowd.addClients(1, CrowdMount.Kind.READER).getFirst();
+            startCreating(crowd, writers);
+            reader.silent = true;
+            assertAtMost("seconds for a snapshot beside a sleeping reader", measure(crowd, () -> snapshot(crowd, "one")), 0.5);
+            crowd.rebuild();
+            crowd.pass(10);
+            reader.silent = false;
+            reader.connected();
+            assertAllAgree(crowd, writers);
+            assertThat(reader.evictions).isZero();
+        }
+    }
+
+    @Test
+    void no_program_pauses_while_a_snapshot_waits_for_a_silent_writer() {
+        try (var crowd = new Crowd(1, 3, 6)) {
+            var writers = List.copyOf(crowd.mounts);
+            var client = crowd.addClients(1, CrowdMount.Kind.CLIENT).getFirst();
+            startCreating(crowd, writers);
+            client.silent = true;
+            measure(crowd, () -> snapshot(crowd, "one"));
+            assertAtMost("seconds for a create meanwhile", most(writers, counts -> counts.longestCreateNanos) / 1e9, 0.1);
+        }
     }
 
     @Test

@@ -14,8 +14,11 @@ import dev.cairn.filesystem.client.AwaitedOperation;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Time;
+import dev.cairn.link.ReaderFilter;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.proto.FileGrew;
+import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.access.CopiesPoller;
@@ -25,6 +28,7 @@ import dev.cairn.replication.io.MountChunks;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.VerificationState;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.GroupFilter;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.CommitWriter;
 import dev.cairn.transaction.mount.CoordinatorMeters;
@@ -54,13 +58,17 @@ final class CrowdMount implements MountListener {
     private static final long SLOW_NANOS_PER_BYTE = 1000;
 
     /// An `OLD` client says that it runs Cairn 0.8, and fails at a message that this version would not understand.
-    enum Kind { MACHINE, CLIENT, READ_ONLY, OLD }
+    /// A `READER` has a client key.
+    enum Kind { MACHINE, CLIENT, READ_ONLY, READER, OLD }
 
     static final class Counts {
         long bytes;
         long mapDeltas;
         long mapPages;
         long jobs;
+        /// Questions about open files, and revocations.
+        long questions;
+        long longestCreateNanos;
         /// The answers to commits and the like, each of which may bring a delta of the map along.
         long answers;
     }
@@ -72,6 +80,7 @@ final class CrowdMount implements MountListener {
     boolean creates;
     long created;
     long directory;
+    int evictions;
     private final Crowd crowd;
     private final Scheduler time;
     private final Kind kind;
@@ -79,6 +88,7 @@ final class CrowdMount implements MountListener {
     private final SimpleMeterRegistry meters = new SimpleMeterRegistry();
     private final CopiesPoller poller = new CopiesPoller(false);
     private final long[] linkBusyUntil = new long[2];
+    private final long keyId;
     private Session session;
     private long named;
 
@@ -88,6 +98,7 @@ final class CrowdMount implements MountListener {
         this.kind = kind;
         this.slow = slow;
         time = crowd.time;
+        keyId = kind == Kind.READER ? crowd.addKey(name) : 0;
         session = new Session();
         session.post(new MountEvent.Start(0));
         crowd.every(250 * Scheduler.MILLI, () -> session.take(new MountEvent.Tick()));
@@ -153,9 +164,28 @@ final class CrowdMount implements MountListener {
         crowd.every(25 * Scheduler.MILLI, () -> {
             if (creates) {
                 var file = fileName(named++);
-                start(Operation.Hold.ALLOCATE, tx -> Namespace.create(tx, directory, file, 0644, Creator.ROOT, now), _ -> created++);
+                long beganNanos = time.nowNanos();
+                start(Operation.Hold.ALLOCATE, tx -> Namespace.create(tx, directory, file, 0644, Creator.ROOT, now), _ -> {
+                    created++;
+                    counts.longestCreateNanos = Math.max(counts.longestCreateNanos, time.nowNanos() - beganNanos);
+                });
             }
         });
+    }
+
+    /// Makes a file, and asks what the FUSE bridge asks for an append and for an unlink.
+    void appendAndUnlink(long dir) {
+        var file = fileName("doomed");
+        var now = new Time(1, 0);
+        long ino = run(Operation.Hold.ALLOCATE, tx -> Namespace.create(tx, dir, file, 0644, Creator.ROOT, now).ino);
+        findUsers(FindUsers.newBuilder().setGrew(FileGrew.newBuilder().setIno(ino).setSize(1)));
+        run(Operation.Hold.MODIFY, tx -> Namespace.unlink(tx, dir, file, now));
+        findUsers(FindUsers.newBuilder().addInos(ino));
+    }
+
+    private void findUsers(FindUsers.Builder question) {
+        var answer = run(Operation.Hold.READ, tx -> tx.ask(ServerRequest.newBuilder().setFindUsers(question)));
+        assertThat(answer.getUsersFound().getInosList()).isEmpty();
     }
 
     private void pollAndVerify() {
@@ -194,7 +224,7 @@ final class CrowdMount implements MountListener {
 
     /// A mount that is given up goes on as another one of these.
     private final class Session {
-        final long rid = crowd.newRid();
+        final long rid = ReaderFilter.rid(keyId, crowd.newRid());
         final MountChunks chunks = new MountChunks();
         final AllocatorCore allocator = new AllocatorCore();
         final MountSettings settings = new MountSettings(World.FSID, rid, name, 1,
@@ -220,7 +250,7 @@ final class CrowdMount implements MountListener {
             if (request.hasRegisterMount()) {
                 request.getRegisterMountBuilder().setServed(kind != Kind.MACHINE).setVersion(kind == Kind.OLD ? "0.8.0" : "0.9.0");
             }
-            var sent = request.build();
+            var sent = keyId == 0 ? request.build() : ReaderFilter.confined(ReaderFilter.stripped(request.build()), name);
             travel(0, sent.getSerializedSize(),
                     () -> crowd.decide(sent, message -> travel(1, message.getSerializedSize(), () -> heard(message))));
         }
@@ -231,6 +261,7 @@ final class CrowdMount implements MountListener {
             }
             var reply = message.getReply();
             counts.mapDeltas += message.hasMapDelta() ? 1 : 0;
+            counts.questions += message.hasAskInUse() || message.hasRevokeLock() ? 1 : 0;
             counts.mapPages += reply.getMapFollowed().hasPage() || reply.getMapFollowed().hasMap() ? 1 : 0;
             counts.answers += reply.hasCommitted() || reply.hasLockGranted() || reply.hasRefilled() ? 1 : 0;
             take(new MountEvent.Heard(message));
@@ -286,7 +317,9 @@ final class CrowdMount implements MountListener {
     }
 
     @Override
-    public void lost(Loss loss) {}
+    public void lost(Loss loss) {
+        evictions++;
+    }
 
     @Override
     public void leaseOver() {}
@@ -294,6 +327,20 @@ final class CrowdMount implements MountListener {
     @Override
     public long[] inUse(long[] inos) {
         return new long[0];
+    }
+
+    @Override
+    public void findUsedGroups(Consumer<GroupFilter> then) {
+        if (kind != Kind.OLD) {
+            var groups = new GroupFilter();
+            groups.addInode(directory);
+            later(() -> then.accept(groups));
+        }
+    }
+
+    @Override
+    public boolean mayUseRootFiles() {
+        return kind == Kind.OLD;
     }
 
     @Override

@@ -45,6 +45,11 @@ public interface MountListener {
     /// @param then runs on any thread, or never if the mount cannot tell yet
     default void findUsedGroups(Consumer<GroupFilter> then) {}
 
+    /// Whether [#inUse] could name an inode of the root's group now.
+    default boolean mayUseRootFiles() {
+        return true;
+    }
+
     /// A writer has waited too long for these locks of this read-only client. They end when this returns.
     default void fileLocksRevoked(List<FileLock> locks) {}
 

@@ -5,6 +5,7 @@ import dev.cairn.proto.ContentsCame;
 import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.InUse;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.transaction.GroupFilter;
 import dev.cairn.transaction.state.Transactions;
 import java.util.Arrays;
 import java.util.List;
@@ -41,7 +42,10 @@ final class OpenFiles {
         else if (ask.hasGrew()) listener.grew(ask.getGrew().getIno(), ask.getGrew().getSize(), later);
         else if (ask.getWriteBackInosCount() > 0) listener.writeBackFiles(array(ask.getWriteBackInosList()), later);
         else if (written != 0) answer(ask, listener.isOpenForWriting(written) ? new long[] {written} : new long[0]);
-        else answer(ask, listener.inUse(array(ask.getInosList())));
+        else {
+            long[] used = listener.inUse(array(ask.getInosList()));
+            answer(ask, used.length == 0 && ask.getWantsRootFiles() && !listener.mayUseRootFiles() ? new long[] {GroupFilter.NO_ROOT_FILES} : used);
+        }
     }
 
     private void answer(AskInUse ask, long[] used) {

@@ -21,12 +21,15 @@ final class GroupUsers {
     private static final int CLOSED_GROUPS_MAX = 256;
     private static final int ASK_EVERY_PUSHES_MAX = 512;
     private static final long CONFIRMED = 0;
+    private static final long UNASKED = Long.MAX_VALUE;
 
     private static final class User {
         final GroupFilter groups = new GroupFilter();
         /// The groups whose lock the mount has not had since a question about growth. Each has that question's number, or [#CONFIRMED]
         /// after the answer that no file is open.
         final SequencedMap<Long, Long> closed = new LinkedHashMap<>();
+        /// The same for the root's group, and the answer that the kernel knows none of its files. Every kernel knows the root itself.
+        long rootQuestion = UNASKED;
         boolean hasNamedGroups;
         long pushes;
     }
@@ -46,10 +49,13 @@ final class GroupUsers {
         var user = user(rid);
         user.groups.add(group);
         user.closed.remove(group);
+        if (group == 0) {
+            user.rootQuestion = UNASKED;
+        }
     }
 
     boolean mayUse(long rid, long group) {
-        return !hasNamedGroups(rid) || user(rid).groups.mayContain(group);
+        return !hasNamedGroups(rid) || (group == 0 ? user(rid).rootQuestion != CONFIRMED : user(rid).groups.mayContain(group));
     }
 
     /// Mounts before version 0.9 never do.
@@ -78,6 +84,17 @@ final class GroupUsers {
         if (answer.getQuestion() == question() && answer.getInosCount() > 0) {
             user(rid).groups.addWords(answer.getInosList());
             user(rid).hasNamedGroups = true;
+        }
+    }
+
+    /// For a mount without the root's lock.
+    void askedForRootFiles(long rid, long question) {
+        user(rid).rootQuestion = Math.min(user(rid).rootQuestion, question);
+    }
+
+    void foundNoRootFile(long rid, long question) {
+        if (user(rid).rootQuestion <= question) {
+            user(rid).rootQuestion = CONFIRMED;
         }
     }
 

@@ -60,9 +60,15 @@ final class OpenFilesDesk {
             long group = GroupFilter.groupOf(request.getGrew().getIno());
             for (long other : question.toHear) if (!locks.holdersOfGroup(group).contains(other)) users.askedForOpenFiles(other, group, number);
         }
+        if (unlinksInRoot(request))
+            for (long other : question.toHear) if (!locks.holdersOfGroup(0).contains(other)) users.askedForRootFiles(other, number);
         questions.put(number, question);
         push(draft, number, question);
         answer(draft, number);
+    }
+
+    private static boolean unlinksInRoot(FindUsers request) {
+        return request.getInosList().stream().anyMatch(ino -> GroupFilter.groupOf(ino) == 0);
     }
 
     private List<Long> involved(FindUsers request) {
@@ -80,7 +86,9 @@ final class OpenFilesDesk {
         if (question != null && question.request.hasGrew() && request.getInUse().getInosCount() == 0)
             users.foundNoOpenFile(request.getRid(), GroupFilter.groupOf(question.request.getGrew().getIno()), request.getInUse().getQuestion());
         users.heard(request.getRid(), request.getInUse());
-        heard(draft, request.getRid(), request.getInUse().getQuestion(), request.getInUse().getInosList());
+        boolean noRootFiles = question != null && request.getInUse().getInosList().equals(List.of(GroupFilter.NO_ROOT_FILES));
+        if (noRootFiles) users.foundNoRootFile(request.getRid(), request.getInUse().getQuestion());
+        heard(draft, request.getRid(), request.getInUse().getQuestion(), noRootFiles ? List.of() : request.getInUse().getInosList());
         draft.reply(request, ServerReply.newBuilder().setInUseTaken(InUseTaken.getDefaultInstance()));
     }
 
@@ -133,7 +141,7 @@ final class OpenFilesDesk {
     }
 
     private static void push(DecisionDraft draft, long number, Question question) {
-        var ask = AskInUse.newBuilder().setQuestion(number).addAllInos(question.request.getInosList())
+        var ask = AskInUse.newBuilder().setQuestion(number).addAllInos(question.request.getInosList()).setWantsRootFiles(unlinksInRoot(question.request))
                 .addAllWriteBackInos(question.request.getWriteBackInosList()).setWrittenIno(question.request.getWrittenIno());
         if (question.request.hasGrew()) ask.setGrew(question.request.getGrew());
         for (long other : question.toHear) draft.send(other, ServerMessage.newBuilder().setAskInUse(ask));

@@ -82,6 +82,19 @@ class GroupUsersTest extends ServerWithReader {
     }
 
     @Test
+    void an_unlink_in_the_root_leaves_out_mounts_that_know_only_the_root() {
+        var unlink = FindUsers.newBuilder().addInos(2).build();
+        assertThat(cost(unlink, GroupFilter.NO_ROOT_FILES)).hasSize(99);
+        assertThat(cost(unlink)).isEmpty();
+        long held = acquire(READER, LOCK, LockMode.LOCK_READ);
+        assertThat(cost(unlink, GroupFilter.NO_ROOT_FILES)).containsExactly(READER);
+        release(READER, held);
+        assertThat(cost(unlink)).as("it may have looked the file up after its answer").containsExactly(READER);
+        assertThat(cost(unlink, GroupFilter.NO_ROOT_FILES)).as("it knew another file").containsExactly(READER);
+        assertThat(cost(unlink)).isEmpty();
+    }
+
+    @Test
     void a_new_server_asks_all_until_they_have_named_their_groups() {
         failOver();
         answerAll(_ -> new GroupFilter().words());
