@@ -16,9 +16,9 @@ import dev.cairn.transaction.ReadTx;
 
 /// READ.
 final class ReadCall implements Call {
-    /// One change or move of the file must not make writers wait for a whole read-ahead. A further transfer keeps its pin, or a file
-    /// that keeps changing could never be read.
-    private static final int UNPINNED_TRANSFERS_MAX = 2;
+    /// A burst of changes can spoil two transfers, and must not make writers wait for a whole read-ahead. A further transfer keeps
+    /// its pin, or a file that keeps changing could never be read.
+    private static final int UNPINNED_TRANSFERS_MAX = 3;
 
     private final Request request;
     private final Calls calls;
