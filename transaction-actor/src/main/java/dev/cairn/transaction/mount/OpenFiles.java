@@ -44,7 +44,8 @@ final class OpenFiles {
         else if (written != 0) answer(ask, listener.isOpenForWriting(written) ? new long[] {written} : new long[0]);
         else {
             long[] used = listener.inUse(array(ask.getInosList()));
-            answer(ask, used.length == 0 && ask.getWantsRootFiles() && !listener.mayUseRootFiles() ? new long[] {GroupFilter.NO_ROOT_FILES} : used);
+            boolean noRootFiles = used.length == 0 && ask.getWantsRootFiles() && !listener.mayUseRootFiles();
+            answer(ask, noRootFiles ? new long[] {GroupFilter.NO_ROOT_FILES} : used);
         }
     }
 
