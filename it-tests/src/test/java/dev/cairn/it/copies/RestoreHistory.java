@@ -226,6 +226,8 @@ final class RestoreHistory extends ClusterHistory {
     }
 
     private void rebuildADeadDisk() {
+        // A call that a disk has held since the last fault may have put that disk out, and 2+1 does not survive a second one.
+        awaitRepair("repair does not end", this::isAtRest);
         var disk = any(ownedDisks());
         var machine = (Machine) disk.node;
         machine.unplug(disk);
