@@ -44,6 +44,11 @@ class GatewaysTest {
     }
 
     private static void run(Stream<String> steps) throws IOException {
+        run("gateways.sh", steps);
+    }
+
+    /// The script gets the repository, a directory, versitygw and the steps.
+    static void run(String script, Stream<String> steps) throws IOException {
         BootTest.needsNamespaces();
         DebianTool.assumeThere("smbd", "samba samba-vfs-modules");
         DebianTool.assumeThere("smbclient", "smbclient");
@@ -56,7 +61,7 @@ class GatewaysTest {
         }
         try (var scratch = new Scratch()) {
             var arguments = Stream.concat(Stream.of(ROOT, scratch.dir, WITH_S3 ? versitygw() : ""), steps).toArray();
-            System.out.println(TestVolume.program(Duration.ofMinutes(14), "bash", "gateways.sh", arguments).orFail().out());
+            System.out.println(TestVolume.program(Duration.ofMinutes(WITH_S3 ? 60 : 14), "bash", script, arguments).orFail().out());
         }
     }
 

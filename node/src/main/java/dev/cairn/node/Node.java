@@ -12,6 +12,7 @@ import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.crash.CrashWatch;
+import dev.cairn.node.gateway.GatewayWatch;
 import dev.cairn.node.heartbeat.ClusterWatch;
 import dev.cairn.node.heartbeat.VolumeHealth;
 import dev.cairn.node.host.BindWatch;
@@ -100,6 +101,7 @@ final class Node implements ManagedNode, AutoCloseable {
     private volatile LocalVolume volume;
     private volatile ClusterWatch cluster;
     private volatile Optional<EventRelay> relay = Optional.empty();
+    private volatile Optional<GatewayWatch> gateway = Optional.empty();
     private final CompletableFuture<Void> started = new CompletableFuture<>();
     private volatile boolean hasStarted;    // `started` also completes after a failure
     private boolean stopped;    // guarded by this: a second order to stop finds nothing to do
@@ -136,6 +138,8 @@ final class Node implements ManagedNode, AutoCloseable {
             var volume = LocalVolume.open(config, state, node.meters, node::ended);
             node.volume = volume;
             LOG.info("volume {} on {}, {}", volume.devices().label().fsidText(), config.volume().source(), volume.server().where());
+            node.gateway = Optional.of(new GatewayWatch(volume));
+            node.gateway.ifPresent(GatewayWatch::start);
             node.cluster = new ClusterWatch(volume, new VolumeHealth(volume, node.meters), node::status, node::advice, node::addToSummary);
             node.cluster.start();
             node.relay = Optional.of(new EventRelay(volume, state));
@@ -279,6 +283,7 @@ final class Node implements ManagedNode, AutoCloseable {
             try {
                 // This comes first, because the successor starts even if a later step fails.
                 mount.ifPresent(LocalMount::stopWatchdog);
+                gateway.ifPresent(GatewayWatch::announceRestart);
                 // From now on the command waits for the successor.
                 state.withdraw();
                 cluster.announce();
@@ -380,6 +385,7 @@ final class Node implements ManagedNode, AutoCloseable {
         conditions.addAll(host.conditions());
         conditions.addAll(binds.conditions());
         rebinder.map(Rebinder::conditions).ifPresent(conditions::addAll);
+        gateway.map(GatewayWatch::conditions).ifPresent(conditions::addAll);
         notifier.flatMap(Notifier::condition).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
                 .ifPresent(copies -> conditions.addAll(
@@ -418,6 +424,7 @@ final class Node implements ManagedNode, AutoCloseable {
     private void addToSummary(NodeSummary.Builder summary) {
         summary.addAllUnchecked(host.unchecked());
         history.addTo(summary);
+        gateway.ifPresent(watch -> watch.addTo(summary));
         notifier.map(Notifier::published).ifPresent(summary::setNotifier);
         // This start may fail too, so the others must not call the last failure resolved yet.
         if (!hasStarted && summary.hasNotifier()) summary.getNotifierBuilder().removeTold(Condition.Name.NOT_RUNNING.text());
@@ -506,6 +513,7 @@ final class Node implements ManagedNode, AutoCloseable {
         started.complete(null);
         history.close();
         agents.close();
+        gateway.ifPresent(GatewayWatch::close);
         host.close();
         binds.close();
         logger.close();

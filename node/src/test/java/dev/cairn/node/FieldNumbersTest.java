@@ -9,6 +9,7 @@ import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.CatalogueHead;
 import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.Format1Entry;
+import dev.cairn.proto.GatewaySettings;
 import dev.cairn.proto.Handshake;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.KnownSuperblocks;
@@ -39,7 +40,7 @@ class FieldNumbersTest {
             DeviceRequest.getDescriptor(), Format1Entry.getDescriptor(), Handshake.getDescriptor(), JournalEntry.getDescriptor(),
             NodeRequest.getDescriptor(), ScrubReport.getDescriptor(), ServerEvent.getDescriptor(), SharedOut.getDescriptor(),
             Member.getDescriptor(), SecretRequest.getDescriptor(), SavedNode.getDescriptor(), MirrorFrame.getDescriptor(),
-            KnownSuperblocks.getDescriptor()).map(Descriptor::getFile).toList();
+            KnownSuperblocks.getDescriptor(), GatewaySettings.getDescriptor()).map(Descriptor::getFile).toList();
 
     @ParameterizedTest
     @ValueSource(strings = {"format-2", "format-3", "format-4", "0.4", "0.5", "0.6", "0.7", "0.8"})

@@ -34,6 +34,8 @@ public final class CommandHistory {
                     "snapshot schedule: --hourly --daily --monthly", "changes: --forget", "quota: set change remove", "project",
                     "tier add", "tier remove", "tier forget", "tier key change", "tier confirm", "tier settings: --apply",
                     "mirror pull: --resync", "mirror promote", "mirror forget",
+                    "gateway enable", "gateway disable", "gateway move", "gateway reload", "gateway user add", "gateway user remove",
+                    "gateway key add", "gateway key remove",
                     "recover", "check: --repair", "upgrade", "secret: --new", "quorum")
             .map(row -> row.split(": ", 2))
             .collect(Collectors.toMap(row -> "cairn " + row[0], row -> row.length == 1 ? List.of() : List.of(row[1].split(" ", -1))));

@@ -69,6 +69,8 @@ final class CommandIndex {
                     entry("umount", "Unmounts and commits", "/archive"),
                     entry("client", "Adds, lists and revokes read-only keys", "add --read-only render7 /archive", "list /archive",
                             "revoke render7 /archive"),
+                    entry("gateway", "Serves SMB, NFS and S3 at one address that fails over", "enable --smb --nfs 192.0.2.10 /archive",
+                            "user add --groups team alice /archive", "reload /archive", "move /archive"),
                     entry("node", "Runs a node in the foreground, from a configuration file", "/etc/cairn/archive.conf"),
                     entry("mkfs", "Makes a volume on a metadata and a data device", "-Q 0,a -Q 1,b -Q 2,c /dev/fast /dev/large"),
                     entry("quorum", "Adds, replaces, removes and moves quorum slots"),

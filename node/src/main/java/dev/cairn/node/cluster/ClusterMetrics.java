@@ -6,6 +6,7 @@ import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.ClusterSlot;
 import dev.cairn.proto.MountWait;
+import dev.cairn.proto.SharedAddress;
 import dev.cairn.proto.TierStanding;
 import io.prometheus.metrics.model.registry.MultiCollector;
 import io.prometheus.metrics.model.snapshots.GaugeSnapshot;
@@ -50,10 +51,23 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
             gauges.add("cairn_mirror_age_seconds", "Age of the mirror's last complete pull", labels, (double) mirror.getAgeSeconds());
             gauges.add("cairn_mirror_age_limit_seconds", "The age that raises mirror-behind", labels, (double) mirror.getAgeLimitSeconds());
         }
+        if (report.hasSharedAddress()) {
+            add(gauges, report.getSharedAddress());
+        }
         if (report.hasCopies()) {
             add(gauges, report.getCopies());
         }
         return gauges.snapshots();
+    }
+
+    private static void add(Gauges gauges, SharedAddress shared) {
+        for (var gateway : shared.getGatewaysList()) {
+            var labels = Labels.of("address", shared.getAddress(), "node", gateway.getNode());
+            gauges.add("cairn_address_holder", "1 for the gateway that has the shared address", labels,
+                    gateway.getState().equals(SharedAddressView.HOLDER));
+            gauges.add("cairn_address_standby", "1 for a gateway that could take the shared address", labels,
+                    gateway.getState().equals(SharedAddressView.STANDBY));
+        }
     }
 
     private static void add(Gauges gauges, ClusterCopies copies) {

@@ -52,6 +52,7 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         summary(self).filter(NodeSummary::hasLastScrub).map(NodeSummary::getLastScrub).ifPresent(report::setLastScrub);
         current().filter(NodeSummary::hasScrub).map(NodeSummary::getScrub).forEach(report::addScrubs);
         addTiers(report);
+        SharedAddressView.of(summaries).ifPresent(report::setSharedAddress);
         report.addAllClients(seen().getClientsList());
         return report.addAllUnknown(unknown(report)).setHealth(health(report)).build();
     }

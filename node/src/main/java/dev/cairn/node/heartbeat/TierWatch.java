@@ -2,6 +2,7 @@ package dev.cairn.node.heartbeat;
 
 import dev.cairn.node.cluster.CommittedMirrors;
 import dev.cairn.node.cluster.CommittedTiers;
+import dev.cairn.node.gateway.GatewayWatch;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Subject;
 import dev.cairn.node.volume.LocalVolume;
@@ -103,6 +104,7 @@ final class TierWatch implements AutoCloseable {
         var listed = CommittedTiers.list(items);
         backlogs.keySet().retainAll(listed);
         var summaries = NodeSummary.Tiers.newBuilder();
+        GatewayWatch.addressIn(items).ifPresent(summaries::setSharedAddress);
         var conditions = new ArrayList<Condition>();
         for (var tier : listed) {
             var summary = summaries.addTiersBuilder().setName(tier.name());

@@ -1,5 +1,6 @@
 package dev.cairn.node.notify;
 
+import dev.cairn.node.cluster.SharedAddressView;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.node.status.OlderReports;
 import dev.cairn.node.status.Subject;
@@ -85,6 +86,7 @@ final class EventRules {
                 .filter(node -> NodeSummaries.isCurrent(node) || !has(own.get(), Name.SECRET_REFUSED)).forEach(this::observeNode);
         current.forEach(this::observeCrash);
         observeServer(current);
+        observeAddress(current);
         observeConditions(Observation.of(own.get(), others, copies));
         copies.ifPresent(this::observeRebuild);
         observeScrub(own.get());
@@ -136,6 +138,18 @@ final class EventRules {
             change("server", place, before.equals(ABSENT) ? event("node", "", "the server runs on " + place)
                     : event("failover", "", "the server moved from %s to %s".formatted(before, place)));
         }
+    }
+
+    /// During a move the summaries differ in age, so only what all running gateways say counts.
+    private void observeAddress(List<NodeSummary> current) {
+        var holders = current.stream().map(NodeSummary::getSharedAddress)
+                .flatMap(view -> SharedAddressView.nodesIn(view, SharedAddressView.HOLDER).stream()).distinct().toList();
+        SharedAddressView.of(current).filter(_ -> holders.size() == 1).ifPresent(shared -> {
+            var subject = "address " + shared.getAddress();
+            var before = state(subject);
+            change(subject, holders.getFirst(), event("address", "", "the shared %s %s %s"
+                    .formatted(subject, before.equals(ABSENT) ? "is on" : "moved from " + before + " to", holders.getFirst())));
+        });
     }
 
     /// Starts and crashes have events of their own.

@@ -76,6 +76,7 @@ record Observation(String self, List<ClusterCondition> rows, Set<String> silentN
             case RESERVE_MISSING, REBUILD_ROOM_LOW -> named(Name.DEVICE_OUT).findAny().isPresent()
                     || named(Name.TOO_FEW_COPIES).findAny().isPresent();
             case NEARLY_FULL -> !knowsTiers || Stream.of(Name.DATA_LOW, Name.METADATA_LOW).flatMap(this::named).findAny().isPresent();
+            case ADDRESS_NO_STANDBY -> named(Name.ADDRESS_NO_HOLDER).findAny().isPresent();
             case CONVERSION_STALLED -> named(Name.DEVICE_OUT).findAny().isPresent();
             case SLOT_OUT, SLOT_RECOVERING, SLOT_BEHIND -> named(Name.SLOT_DOWN).flatMap(row -> row.getSubjectsList().stream())
                     .anyMatch(slot -> slot.getName().equals(fault.getSubject().getName()));

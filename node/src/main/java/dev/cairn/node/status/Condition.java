@@ -57,6 +57,13 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         SLOT_REMOVED(Severity.WARNING, "the mount keeps working; the next start ends this warning, and takes no quorum_slot_nr"),
         /// Samba, NFS-Ganesha or versitygw serves a mount that lacks the option `gateway`.
         GATEWAY_UNSAFE(Severity.WARNING, "run 'cairn restart -o gateway DIR' on that machine; the gateway's clients only pause"),
+        /// No machine has the shared address, so its clients wait. The mounts may serve, and be ready, all the same.
+        ADDRESS_NO_HOLDER(Severity.CRITICAL, "a failover or a boot ends this within a minute; otherwise start a gateway's machine, "
+                + "and mend the other conditions"),
+        /// The shared address would not survive the loss of its holder.
+        ADDRESS_NO_STANDBY(Severity.WARNING, "start or mend the other gateways, or add one with 'cairn gateway enable ADDRESS DIR'"),
+        /// A machine cannot serve all protocols or users of the shared address. It gets the address only if no other machine can.
+        GATEWAY_FAILING(Severity.WARNING, "do what the message says; 'cairn gateway reload DIR' then makes the gateways try again at once"),
         /// Each fsync fails.
         COMMIT_FAILED(Severity.CRITICAL, "changes are not becoming durable: look at the log for the device or server error"),
         /// A reader or a scrub has found damage that remains.

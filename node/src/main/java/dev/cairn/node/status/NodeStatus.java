@@ -26,9 +26,10 @@ public record NodeStatus(NodeReport report) {
         return "";
     }
 
-    /// Earlier crashes do not keep anybody from using a node that serves now.
+    /// Earlier crashes and the gateways do not keep anybody from using a node that serves now.
     private static boolean preventsUse(Name name) {
-        return name == Name.STARTING || (name.severity == Condition.Severity.CRITICAL && name != Name.CRASH_LOOP);
+        return name == Name.STARTING || (name.severity == Condition.Severity.CRITICAL && name != Name.CRASH_LOOP
+                && name != Name.ADDRESS_NO_HOLDER);
     }
 
     public boolean healthy() {

@@ -179,12 +179,18 @@ public record BootUnit(StateDirectory state, String name) {
         }
     }
 
-    private String variables(Map<String, String> environment) throws IOException {
+    /// The lines with which a unit runs the same Java and JAR as this process.
+    public static List<String> programVariables(Map<String, String> environment) {
         // Unlike CAIRN_JAVA, this lets the launcher look further when an update has removed the JDK.
         var variables = new ArrayList<>(List.of(variable("JAVA_HOME", System.getProperty("java.home"))));
         if (!environment.getOrDefault("CAIRN_JAR", "").isEmpty()) {
             variables.add(variable("CAIRN_JAR", Path.of(environment.get("CAIRN_JAR")).toAbsolutePath()));
         }
+        return variables;
+    }
+
+    private String variables(Map<String, String> environment) throws IOException {
+        var variables = new ArrayList<>(programVariables(environment));
         for (var kept : KEPT_VARIABLES) {
             variables.addAll(environment.containsKey(kept) ? List.of(variable(kept, environment.get(kept)))
                     : lines().stream().filter(line -> line.startsWith("Environment=\"" + kept + "=")).toList());
@@ -220,7 +226,7 @@ public record BootUnit(StateDirectory state, String name) {
         return "Environment=" + quoted(key + "=" + value);
     }
 
-    private static String argument(Object word) {
+    public static String argument(Object word) {
         return quoted(word).replace("$", "$$");
     }
 

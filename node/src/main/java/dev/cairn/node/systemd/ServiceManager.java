@@ -43,7 +43,7 @@ public final class ServiceManager {
         }
         send("WATCHDOG_USEC=" + watchdogMicros);
         try (var pings = new Worker("watchdog", Duration.of(watchdogMicros / PINGS_PER_PERIOD, ChronoUnit.MICROS), () -> {
-            send("WATCHDOG=1");
+            ping();
             liveness.run();
         })) {
             pings.start();
@@ -51,6 +51,11 @@ public final class ServiceManager {
         } finally {
             send("WATCHDOG_USEC=0");
         }
+    }
+
+    /// Tells systemd's watchdog that this process works.
+    public void ping() {
+        send("WATCHDOG=1");
     }
 
     public void starting(Path state) {

@@ -8,7 +8,7 @@ import java.time.Duration;
 import java.util.stream.Stream;
 
 /// Runs systemctl(1).
-final class Systemctl {
+public final class Systemctl {
     /// Longer than a node's unit may take to stop.
     private static final Duration ENDS_WITHIN = Duration.ofSeconds(260);
 
@@ -20,7 +20,7 @@ final class Systemctl {
     }
 
     /// Returns the command's output.
-    static String run(String... arguments) throws IOException {
+    public static String run(String... arguments) throws IOException {
         var command = Stream.concat(Stream.of("systemctl"), Stream.of(arguments)).toList();
         return ChildProcess.run(command, ENDS_WITHIN).orThrow(String.join(" ", command));
     }

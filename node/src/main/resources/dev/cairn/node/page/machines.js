@@ -9,7 +9,9 @@ import {bytes, counted, few, seconds} from './format.js';
  * @typedef {{node: string, has_server: boolean}} Slot
  * @typedef {{node: string, bytes: number, unconfirmed: boolean}} Deleted
  * @typedef {{waited_millis: number, waiting_nodes: string[], holding_nodes: string[]}} LockWait
- * @typedef {{machines?: Machine[], slots: Slot[], files_in_use?: {deleted: Deleted[], lock_waits: LockWait[]}}} Cluster
+ * @typedef {{address: string, protocols: string[], holder: string, gateways: {node: string, state: string}[]}} SharedAddress
+ * @typedef {{deleted: Deleted[], lock_waits: LockWait[]}} FilesInUse
+ * @typedef {{machines?: Machine[], slots: Slot[], files_in_use?: FilesInUse, shared_address?: SharedAddress}} Cluster
  * @typedef {(node: string) => import('./dom.js').Child[]} Details
  */
 
@@ -39,7 +41,9 @@ function row(machine, cluster, details) {
   const summary = part('summary', '', part('b', '', machine.node || 'metadata and data'),
       part('span', 'state ' + machine.health, machine.state.replace('-', ' ')),
       machine.member && part('span', 'disks', ...machine.disks.map(disk => mark(disk.mark, `device ${disk.nr}: ${disk.mark}`))),
-      hasServer && part('span', 'tag', 'server'), machine.notes.length && part('span', 'note', machine.notes.join('; ')));
+      hasServer && part('span', 'tag', 'server'),
+      machine.node && machine.node === cluster.shared_address?.holder && part('span', 'tag', cluster.shared_address.address),
+      machine.notes.length && part('span', 'note', machine.notes.join('; ')));
   return keyed(machine.node, part('details', machine.health === 'ok' ? 'machine' : 'machine fault', summary, ...details(machine.node)));
 }
 
@@ -59,10 +63,18 @@ export function drawMachines(cluster, details) {
   const shown = clients.length <= CLIENTS_SHOWN ? clients.length : Math.min(faulty, CLIENTS_SHOWN);
   const states = [...new Set(clients.map(client => client.state))]
       .map(state => `${clients.filter(client => client.state === state).length} ${state.replace('-', ' ')}`);
-  fill('machines', [rows(members), clients.length && part('h3', '', 'Clients ', part('span', 'note', states.join(', '))),
+  fill('machines', [rows(members), cluster.shared_address && part('p', 'note', sharedAddress(cluster.shared_address)),
+    clients.length && part('h3', '', 'Clients ', part('span', 'note', states.join(', '))),
     rows(clients.slice(0, shown)), shown < clients.length
         && folded('clients', counted(clients.length - shown, shown ? 'more client' : 'client'), rows(clients.slice(shown))),
     ...filesInUse(cluster).map(text => part('p', 'note', text, ' See ', part('code', '', 'cairn top')))]);
+}
+
+/** @param {SharedAddress} shared */
+function sharedAddress(shared) {
+  const standbys = shared.gateways.filter(gateway => gateway.state === 'standby').map(gateway => gateway.node);
+  return `The shared address ${shared.address} is on ${shared.holder || 'no machine'}, `
+      + `and ${standbys.length ? few(standbys) : 'no other machine'} could take it.`;
 }
 
 /** @param {Cluster} cluster */

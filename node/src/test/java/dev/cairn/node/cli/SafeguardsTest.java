@@ -24,7 +24,8 @@ class SafeguardsTest {
             "tier status", "tier key new", "tier extract", "audit", "undelete", "recount", "stat", "statfs", "fiemap", "walk-inodes",
             "ino-path", "get-referring-entries", "data-waiting", "data-wait-err", "get-attr-x", "setattr", "search-xattrs",
             "list-hidden-xattrs", "read-xattr-totals", "read-xattr-index", "snapshot diff", "versions", "device clear", "notify",
-            "compare", "mirror serve", "mirror status", "mirror verify", "acknowledge", "client list", "snapshot hold", "top");
+            "compare", "mirror serve", "mirror status", "mirror verify", "acknowledge", "client list", "snapshot hold", "top",
+            "gateway run", "gateway user add", "gateway user list", "gateway key show", "gateway key list");
     private static final Pattern OVERRIDE = Pattern.compile("--(force.*|accept-.*|give-up.*|yes)");
     private static final Pattern ROW = Pattern.compile("(?m)^\\| `([^|]+)` \\|.*\\| (yes|no) \\|.*$");
 

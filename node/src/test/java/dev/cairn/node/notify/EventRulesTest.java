@@ -55,6 +55,17 @@ class EventRulesTest {
     }
 
     @Test
+    void a_move_of_the_shared_address_is_one_event_although_the_summaries_differ_in_age() {
+        var inA = a.getSharedAddressBuilder().setAddress("192.0.2.10").addGatewaysBuilder().setState("holder").setNode("a");
+        var inB = b.getSharedAddressBuilder().setAddress("192.0.2.10").addGatewaysBuilder().setState("holder").setNode("a");
+        assertThat(during(2)).containsExactly("1000 the shared address 192.0.2.10 is on a");
+        inB.setNode("b");
+        assertThat(during(2)).isEmpty();
+        inA.setNode("b");
+        assertThat(during(9)).containsExactly("1004 the shared address 192.0.2.10 moved from a to b");
+    }
+
+    @Test
     void a_condition_has_the_times_of_its_beginning_and_its_end_and_a_short_one_is_no_event() {
         raise(b, "merge-behind", "10 %");
         assertThat(during(10)).containsExactly("1000 merge-behind began on b: 10 %");

@@ -63,7 +63,7 @@ public final class NodeSummaries {
                 .setStopped(slot.getStopped()).setStopping(slot.getStopping()).setCommitRequest(slot.getCommitRequest())
                 .setEndsMajority(slot.getEndsMajority()).addAllCommittedFor(slot.getCommittedForList()).setReadOnly(slot.getReadOnly())
                 .addAllMounts(slot.getMountsList()).addAllConditions(slot.getConditionsList()).setNotifier(slot.getNotifier())
-                .addAllAcknowledgedSilences(slot.getAcknowledgedSilencesList())
+                .addAllAcknowledgedSilences(slot.getAcknowledgedSilencesList()).setSharedAddress(slot.getSharedAddress())
                 .setLastScrub(slot.getLastScrub()).setScrub(slot.getScrub().toBuilder().clearFiles().clearDoneBytes());
         slot.getSlotsList().forEach(other -> needed.addSlots(other.toBuilder().clearBehind()));
         return UUID.nameUUIDFromBytes(needed.build().toByteArray()).getLeastSignificantBits();

@@ -9,7 +9,7 @@ public final class NodeCommands {
             UpCommand.class, InviteCommand.class, DownCommand.class, StatusCommand.class, MkfsCommand.class, NodeCommand.class,
                     MountCommand.class, RestartCommand.class, TopCommand.class,
             UmountCommand.class, CheckCommand.class, ScrubCommand.class, RecountCommand.class, ResizeCommand.class, FenceCommand.class,
-            RetireCommand.class, NotifyCommand.class, AcknowledgeCommand.class, ClientCommand.class,
+            RetireCommand.class, NotifyCommand.class, AcknowledgeCommand.class, ClientCommand.class, GatewayCommand.class,
             DeviceCommand.class, CopiesCommand.class, QuorumCommand.class, UpgradeCommand.class, RecoverCommand.class, SecretCommand.class);
 
     private NodeCommands() {}

@@ -4,6 +4,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.cluster.ClusterView;
 import dev.cairn.node.cluster.MachineRows;
+import dev.cairn.node.cluster.SharedAddressView;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.node.status.ReturningText;
 import dev.cairn.proto.AgentReport;
@@ -90,6 +91,9 @@ final class StatusText {
         text.addMounts();
         text.addSome("client", text.cluster.getClientsList().stream()
                 .filter(key -> !text.brief || key.getPaced() || key.getSuspendedSeconds() > 0).map(ClientCommand::line).toList());
+        if (text.cluster.hasSharedAddress()) {
+            text.add("address", SharedAddressView.text(text.cluster.getSharedAddress()));
+        }
         text.addSpace();
         text.addFilesInUse();
         if (status.hasCluster()) {
