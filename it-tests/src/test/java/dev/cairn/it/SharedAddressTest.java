@@ -21,7 +21,8 @@ class SharedAddressTest {
     @Test
     void the_guide_sets_the_address_up_and_undoes_it() throws IOException {
         run(Stream.of("refusals_change_nothing", "enable_all", "enter_once", "all_hosts_serve", "secrets_stay_hidden",
-                "ping_pong", "mistakes_reach_no_server", "upload_spans follow a Maintenance", "removals_hold_everywhere", "disable_all"));
+                "ping_pong", "mistakes_reach_no_server", "upload_spans follow a Maintenance", "a_failing_server_moves_the_address",
+                "removals_hold_everywhere", "disable_all"));
     }
 
     @Test

@@ -122,17 +122,31 @@ secrets_stay_hidden() {
 }
 
 mistakes_reach_no_server() {
-    local file
-    for file in smb.conf ganesha.conf; do
-        on b "echo 'valid user = {' >>/archive/.cairn/gateway/$file"
+    local mistake file
+    for mistake in 'smb.conf valid user = x' 'smb.conf path = /archive/shraed' 'ganesha.conf {' ${versitygw:+'s3.env VGW_PORT=7070'}; do
+        file=${mistake%% *}
+        on b "echo '${mistake#* }' >>/archive/.cairn/gateway/$file"
         refused "correct /archive/.cairn/gateway/$file" on b 'cairn gateway reload /archive'
         on b "sed -i '\$d' /archive/.cairn/gateway/$file"
     done
-    on c 'cp /etc/ctdb/ctdb.conf{.before-cairn,}'
-    await status_has a 'gateway-failing: .*ctdb.conf has been replaced'
-    on c "cairn gateway enable --nfs $ADDRESS /archive" | grep 'for smb, nfs'
-    follow a Enable
+    on a 'cp /etc/ctdb/ctdb.conf{.before-cairn,}'
+    await status_has c 'gateway-failing: .*ctdb.conf has been replaced'
+    refused 'still runs' on a 'cairn gateway disable --node b /archive'
+    on c 'useradd carol; smbpasswd -s -a carol' <<<$'secret\nsecret'
+    refused 'has an account on another gateway' on b 'cairn gateway user add carol /archive'
+    on c 'cairn gateway user add carol /archive'
+    on a "cairn gateway enable --nfs $ADDRESS /archive" | grep 'for smb, nfs'
     [ "$(holders)" = a ]
+}
+
+a_failing_server_moves_the_address() {
+    local victim
+    victim=$(holders)
+    on "$victim" 'mount --bind /bin/false /usr/bin/ganesha.nfsd; systemctl stop cairn-gateway-nfs'
+    await is_held_besides "$victim"
+    status_has c 'gateway-failing: .*ganesha.nfsd does not start'
+    on "$victim" 'umount /usr/bin/ganesha.nfsd; cairn gateway reload /archive'
+    await_health
 }
 
 removals_hold_everywhere() {

@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
@@ -68,7 +69,10 @@ public final class ConfigTrial {
     /// Samba ignores a misspelt setting, which may be one that restricts a share.
     private static Optional<String> smb(Path file) throws IOException {
         var result = HostTools.attempt("testparm", "--suppress-prompt", "--parameter-name=clustering", file.toString());
-        return Optional.of(result.output()).filter(output -> result.code() != 0 || output.contains("Unknown parameter"));
+        var missing = Pattern.compile("(?im)^\\h*path\\h*=\\h*\"?(/[^%\"\\v]*?)\"?\\h*$").matcher(Files.readString(file)).results()
+                .map(found -> found.group(1)).filter(path -> Files.notExists(Path.of(path))).findFirst();
+        return Optional.of(result.output()).filter(output -> result.code() != 0 || output.contains("Unknown parameter"))
+                .or(() -> missing.map(path -> "the path " + path + " does not exist"));
     }
 
     private static Optional<String> s3(String config) {
@@ -77,6 +81,9 @@ public final class ConfigTrial {
                     .formatted(String.join(", ", ServerConfigs.forbiddenVariables(config))));
         }
         var variables = ServerConfigs.variables(config);
+        if (!variables.getOrDefault("VGW_PORT", ":7070").matches(":[1-9]\\d{3,4}")) {
+            return Optional.of("VGW_PORT wants a colon and a port that needs no privileges, as in :7070");
+        }
         return !variables.containsKey("BUCKETS") ? Optional.of("BUCKETS is not set") : Stream.of("BUCKETS", "VGW_CERT", "VGW_KEY")
                 .filter(name -> !Files.exists(Path.of(variables.getOrDefault(name, "/")))).findFirst()
                 .map(name -> "%s names %s, which does not exist".formatted(name, variables.get(name)));

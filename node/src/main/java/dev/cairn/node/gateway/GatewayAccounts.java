@@ -52,6 +52,9 @@ public final class GatewayAccounts {
             var known = lookUp(USERS, List.of(name));
             var user = GatewaySettings.User.newBuilder();
             if (known.isEmpty()) {
+                if (uid.isEmpty() && !name.equals(S3_USER) && hasPassword(settings, name)) {
+                    throw new IOException(name + " has an account on another gateway; run the command there, or give its number by --uid");
+                }
                 user.setUid(uid.isPresent() ? uid.get() : newId(settings));
                 user.setGid(addGroup(settings, name, isFree(settings, user.getUid()) ? Optional.of(user.getUid()) : Optional.empty()));
             } else {
@@ -132,11 +135,14 @@ public final class GatewayAccounts {
                 .collect(Collectors.toMap(fields -> fields[0], fields -> !fields[1].equals(Integer.toUnsignedString(-1))));
     }
 
+    private static boolean hasPassword(GatewaySettings.Builder settings, String name) throws IOException {
+        return settings.containsServices(GatewayProtocol.SMB.word()) && smbUsers(GatewayProtocol.SMB.runningConfig()).containsKey(name);
+    }
+
     /// The password goes first, because that works on a full volume too.
     public static void remove(GatewaySettings.Builder settings, String name) throws IOException {
-        var config = GatewayProtocol.SMB.runningConfig();
-        if (settings.containsServices(GatewayProtocol.SMB.word()) && smbUsers(config).containsKey(name)) {
-            HostTools.run("pdbedit", "-s", config.toString(), "-x", "-u", name);
+        if (hasPassword(settings, name)) {
+            HostTools.run("pdbedit", "-s", GatewayProtocol.SMB.runningConfig().toString(), "-x", "-u", name);
         } else if (!settings.containsUsers(name)) {
             throw new IOException("the gateways have no user %s; 'cairn gateway user list DIR' lists them".formatted(name));
         }

@@ -105,7 +105,9 @@ public final class GatewaySupervisor {
         inClusterNanos = inCluster || !mountServes ? now : inClusterNanos;
         var trouble = applied.isPresent() && !enabled ? Optional.of("it was disabled from elsewhere; run 'cairn gateway disable DIR' there")
                 : outdated.or(() -> trouble(now)).or(() -> applied.flatMap(SettingsFollower.Applied::trouble));
-        if (run.filter(rules -> rules.isEligible(holds, ready, trouble.isPresent(), now)).isPresent()) {
+        // A move costs every SMB client its open files, which one user's account does not justify.
+        boolean isImpaired = holds ? servers.stream().anyMatch(server -> server.trouble().isPresent()) : trouble.isPresent();
+        if (run.filter(rules -> rules.isEligible(holds, ready, isImpaired, now)).isPresent()) {
             GatewayFiles.write(GatewayFiles.ELIGIBLE, "", GatewayFiles.PUBLIC);
         } else {
             Files.deleteIfExists(GatewayFiles.ELIGIBLE);

@@ -65,6 +65,9 @@ final class SupervisedServer {
             }
         } else if (listeningRounds < LISTENING_ROUNDS) {
             listeningRounds = GatewayUnits.listens(protocol) ? listeningRounds + 1 : 0;
+            if (listeningRounds == 0 && !loadedConfig.equals(config.get())) {
+                GatewayUnits.stop(protocol.unit());
+            }
         } else if (!loadedConfig.equals(config.get())) {
             GatewayUnits.reload(protocol);
             loadedConfig = config.get();

@@ -30,7 +30,7 @@ abstract class GatewayAction extends VolumeCommand {
     private static final Duration WITHIN = Duration.ofMinutes(3);
     private static final Duration ASK_AGAIN = Duration.ofSeconds(1);
     /// A fault from before the command needs a moment to leave the summaries.
-    private static final Duration FAULT_HOLDS = Duration.ofSeconds(10);
+    private static final Duration FAULT_HOLDS = Duration.ofSeconds(20);
 
     abstract Path givenDir();
 
@@ -90,10 +90,19 @@ abstract class GatewayAction extends VolumeCommand {
     final SharedAddress awaitGateways(Predicate<SharedAddress> goal) throws IOException {
         var settings = directory().read();
         long generation = settings.getGeneration() + S3Keys.of(settings).generation();
+        return awaitAddress(goal.and(shared -> shared.getGatewaysList().stream()
+                .allMatch(row -> row.getState().equals(SharedAddressView.DOWN) || row.getGeneration() >= generation)));
+    }
+
+    final SharedAddress awaitGateways() throws IOException {
+        return awaitGateways(shared -> !shared.getHolder().isEmpty());
+    }
+
+    /// A gateway's fault ends the wait, and is printed.
+    final SharedAddress awaitAddress(Predicate<SharedAddress> goal) throws IOException {
         var node = node();
         long beganNanos = System.nanoTime();
-        Predicate<ClusterReport> isDone = report -> goal.test(report.getSharedAddress()) && report.getSharedAddress().getGatewaysList()
-                .stream().allMatch(row -> row.getState().equals(SharedAddressView.DOWN) || row.getGeneration() >= generation);
+        Predicate<ClusterReport> isDone = report -> goal.test(report.getSharedAddress());
         var cluster = await("the gateways", () -> node.status().report().getCluster(),
                 report -> faults(report).isEmpty() ? isDone.test(report) : System.nanoTime() - beganNanos > FAULT_HOLDS.toNanos());
         faults(cluster).forEach(progress()::warn);
@@ -101,10 +110,6 @@ abstract class GatewayAction extends VolumeCommand {
             throw new CommandFailure("the change is made, but not every gateway has followed yet; 'cairn status DIR' shows their state");
         }
         return cluster.getSharedAddress();
-    }
-
-    final SharedAddress awaitGateways() throws IOException {
-        return awaitGateways(shared -> !shared.getHolder().isEmpty());
     }
 
     /// Returns the last answer, also when the time is over.

@@ -14,13 +14,11 @@ import dev.cairn.node.gateway.GatewayUnits;
 import dev.cairn.node.systemd.ServiceManager;
 import dev.cairn.proto.GatewaySettings;
 import dev.cairn.proto.GatewaySettingsOrBuilder;
-import dev.cairn.proto.SharedAddress;
 import dev.cairn.text.Reason;
 import java.io.IOException;
 import java.net.Inet4Address;
 import java.nio.file.Path;
 import java.util.Optional;
-import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -120,6 +118,10 @@ final class GatewayCommand extends Cairn.Group {
             var present = directory().read();
             var gone = other == null ? self : present.getMachines(numberOf(present, other)).getNode();
             if (!gone.equals(self)) {
+                if (cluster.getSharedAddress().getGatewaysList().stream()
+                        .anyMatch(row -> row.getNode().equals(gone) && !row.getState().equals(SharedAddressView.DOWN))) {
+                    throw new CommandFailure(gone + " still runs; run 'cairn gateway disable DIR' there");
+                }
                 directory().update(settings -> settings.getMachinesBuilder(numberOf(settings, gone)).setEnabled(false));
                 print("%s is no gateway any more.", gone);
                 return;
@@ -175,14 +177,8 @@ final class GatewayCommand extends Cairn.Group {
                 }
                 Ctdb.move(shared.getAddress(), number);
             }
-            var node = node();
-            Predicate<SharedAddress> hasArrived = now -> now.getHolder().equals(target)
-                    && now.getGatewaysList().stream().anyMatch(row -> row.getNode().equals(target) && row.getGeneration() > 0);
-            var result = await(target, () -> node.status().report().getCluster().getSharedAddress(), hasArrived);
-            if (!hasArrived.test(result)) {
-                throw new CommandFailure(target + " does not serve the address; 'cairn status DIR' says why");
-            }
-            show(result);
+            show(awaitAddress(now -> now.getHolder().equals(target)
+                    && now.getGatewaysList().stream().anyMatch(row -> row.getNode().equals(target) && row.getGeneration() > 0)));
         }
     }
 
