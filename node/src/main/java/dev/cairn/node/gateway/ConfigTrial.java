@@ -71,7 +71,8 @@ public final class ConfigTrial {
         var result = HostTools.attempt("testparm", "--suppress-prompt", "--parameter-name=clustering", file.toString());
         var missing = Pattern.compile("(?im)^\\h*path\\h*=\\h*\"?(/[^%\"\\v]*?)\"?\\h*$").matcher(Files.readString(file)).results()
                 .map(found -> found.group(1)).filter(path -> Files.notExists(Path.of(path))).findFirst();
-        return Optional.of(result.output()).filter(output -> result.code() != 0 || output.contains("Unknown parameter"))
+        return result.output().lines().filter(line -> line.startsWith("Unknown parameter")).findFirst()
+                .or(() -> Optional.of(result.output()).filter(_ -> result.code() != 0))
                 .or(() -> missing.map(path -> "the path " + path + " does not exist"));
     }
 
