@@ -31,13 +31,23 @@ class SharedAddressTest {
     }
 
     @Test
-    void the_address_leaves_a_failed_holder() throws IOException {
-        trials("loses_power moves 30 60", "loses_cable_briefly moves 30 60", "loses_node moves 30 60", "stalls moves 30 60");
+    void the_address_leaves_a_dead_holder() throws IOException {
+        trials("loses_power moves 30 60", "loses_node moves 30 60");
     }
 
     @Test
-    void the_service_outlasts_maintenance_and_a_blackout() throws IOException {
-        trials("is_moved moves 10 40", "all_restart stays 60 60", "other_loses_power stays 30 30", "blackout returns 180 180");
+    void a_holder_that_is_cut_off_or_stalled_gives_the_address_up() throws IOException {
+        trials("loses_cable_briefly moves 30 60", "stalls moves 30 60");
+    }
+
+    @Test
+    void the_service_outlasts_maintenance() throws IOException {
+        trials("is_moved moves 10 40", "all_restart stays 60 60");
+    }
+
+    @Test
+    void the_service_outlasts_another_machine_and_a_blackout() throws IOException {
+        trials("other_loses_power stays 30 30", "blackout returns 180 180");
     }
 
     @Test

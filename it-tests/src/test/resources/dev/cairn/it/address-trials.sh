@@ -109,7 +109,6 @@ other_loses_power() { power_off "$other"; await_writers 20; boot "$other"; }
 blackout() { power_off a b c; boot c b a; }
 loses_node() { on "$victim" "kill -KILL $node_pid"; await is_held_besides "$victim"; }
 is_moved() { follow "$victim" Maintenance; }
-restarts() { on "$victim" 'cairn restart /archive'; }
 all_restart() { local host; for host in a b c; do on $host 'cairn restart /archive'; done; }
 loses_cable() { pull_cable "$victim"; await_writers; await is_free_of_address "$victim"; plug_cable "$victim"; }
 # The cable returns while both machines may have the address.
