@@ -170,7 +170,8 @@ disable_all() {
     follow b Undo
     follow c Undo
     follow c Undo
-    [ -z "$(holders)" ]
+    holders >"$W/holders"
+    [ ! -s "$W/holders" ]
     await status_has a '^cluster +(ok|warning)'
 }
 
