@@ -50,6 +50,10 @@ final class Networks implements AutoCloseable {
         TestVolume.run(LIMIT, Map.of(), "nsenter", option(machine), "sh", "-ec", script).orFail();
     }
 
+    void plugCable(int machine, boolean isPlugged) {
+        run(holders.size() - 1, "ip link set port%d %s".formatted(machine, isPlugged ? "master switch" : "nomaster"));
+    }
+
     /// Isolated machines lose what they send to each other, and still reach all others.
     void isolate(int machine, boolean isolated) {
         run(holders.size() - 1, "ip link set port%d type bridge_slave isolated %s".formatted(machine, isolated ? "on" : "off"));

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/// Two of three machines with disks cannot reach each other, while the third reaches both.
+/// Two of three machines with disks cannot reach each other, while the third reaches both, or only one of them.
 @Tag("slow")
 @Tag("exclusive")
 class PartialCutTest {
@@ -85,6 +85,23 @@ class PartialCutTest {
         late.forEach(CompletableFuture::join);
         machines.forEach(this::hasEverything);
         Scratch.await(WITHIN, "a whole cluster", () -> !third.status().matches("(?s).*(slots-cut|device-out).*"));
+    }
+
+    @Test
+    void theServersMachineReturnsFromACutWithoutDeposingItsSuccessor() throws IOException {
+        assumeTrue(Networks.arePossible(), "needs network namespaces");
+        start();
+        var former = machines.getFirst();
+        former.awaitSurvivesOneMachine();
+        assertThat(former.status()).contains("server on this node");
+        networks.plugCable(0, false);
+        assertThat(write(machines.getLast(), "cut").join()).isTrue();
+        networks.plugCable(0, true);
+        Scratch.await(WITHIN, "a new start of the slot", () -> Files.readString(former.state.log()).contains("it joins again"));
+        former.awaitSurvivesOneMachine();
+        assertThat(write(machines.getLast(), "back").join()).isTrue();
+        machines.forEach(this::hasEverything);
+        machines.stream().skip(1).forEach(other -> assertThat(other.state.log()).content().doesNotContain("the server has moved"));
     }
 
     private void start() throws IOException {

@@ -161,12 +161,19 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
                 .onMessage(TermBegan.class, this::termBegan)
                 .onMessage(TermRefused.class, this::termRefused)
                 .onMessageEquals(Timer.TICK, this::tick)
-                .onMessageEquals(Timer.RESTART, this::startTerm)
+                .onMessageEquals(Timer.RESTART, this::restartTerm)
                 .onMessageEquals(Stop.STOP, Behaviors::stopped)
                 .onSignal(ChildFailed.class, failed -> termEnded(failed.getRef(), failed.cause()))
                 .onSignal(Terminated.class, ended -> termEnded(ended.getRef(), null))
                 .onSignal(PostStop.class, _ -> stopped())
                 .build();
+    }
+
+    /// The wait ends within half a minute, because a slot gives up a cluster that has no majority behind it.
+    private Behavior<Command> restartTerm() {
+        if (lease.mayClaimAgain()) return startTerm();
+        timers.startSingleTimer(Timer.RESTART, PAUSE_MIN);
+        return this;
     }
 
     private Behavior<Command> startTerm() {

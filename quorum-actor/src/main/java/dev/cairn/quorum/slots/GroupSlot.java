@@ -25,6 +25,7 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 import org.apache.pekko.actor.typed.ActorSystem;
@@ -61,8 +62,10 @@ final class GroupSlot extends QuorumNode {
     private GroupSlot(Settings settings, ActorSystem<?> mounts) {
         super(settings, mounts, Journal::open, OptionalInt.empty());
         route = new ServerRoute(settings, mounts);
-        cluster = new ClusterMember(settings, journal, SlotGuardian.create(settings, journal, route, this::reach, seen -> quorum = seen),
-                () -> server(new JournalLease(journal, settings.fsid(), () -> quorum().term() > 0)), this::blocksServer);
+        var hasBacking = new AtomicBoolean();
+        var guardian = SlotGuardian.create(settings, journal, route, this::reach, seen -> quorum = seen, hasBacking::set);
+        cluster = new ClusterMember(settings, journal, guardian,
+                () -> server(new JournalLease(journal, settings.fsid(), () -> quorum().term() > 0, hasBacking::get)), this::blocksServer);
     }
 
     static GroupSlot open(Settings settings, ActorSystem<?> mounts) {

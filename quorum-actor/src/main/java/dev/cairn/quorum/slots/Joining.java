@@ -99,6 +99,12 @@ final class Joining {
         return leader != self ? leader : view.serving.orElse(others.get(Math.floorMod(runNanos / ASK_EACH.toNanos(), others.size())));
     }
 
+    /// Whether a majority is behind this slot's cluster, directly or through the leader. Otherwise the others may have their own server.
+    boolean hasBacking(View view) {
+        return view.joined.size() >= view.majority
+                || view.leader.stream().anyMatch(leader -> leader != self && view.joined.contains(leader));
+    }
+
     Action tick(View view, long nowNanos) {
         runNanos += Math.min(nowNanos - tickedNanos, 2 * TICK.toNanos());
         tickedNanos = nowNanos;
@@ -110,7 +116,7 @@ final class Joining {
 
         // The server of a second cluster would depose one that works.
         if (member || !leads || view.serving.isPresent()) lookingNanos = runNanos;
-        if (changed || withLeader || view.joined.size() >= view.majority) tooFewNanos = runNanos;
+        if (changed || hasBacking(view)) tooFewNanos = runNanos;
         if (changed || withLeader || leads || view.leader.isEmpty()) apartNanos = runNanos;
         if (!member) unplacedNanos = runNanos;
         if (view.retaken != retaken) retakenNanos = runNanos;

@@ -17,10 +17,12 @@ final class JournalLease implements AnswerLease {
     private final CompletableFuture<Journal> journal;
     private final String persistenceId;
     private final BooleanSupplier hadServer;
+    private final BooleanSupplier hasBacking;
     private final AtomicBoolean lost = new AtomicBoolean();
 
     /// @param hadServer whether this slot has heard of a server since its start
-    JournalLease(CompletableFuture<Journal> journal, long fsid, BooleanSupplier hadServer) {
+    JournalLease(CompletableFuture<Journal> journal, long fsid, BooleanSupplier hadServer, BooleanSupplier hasBacking) {
+        this.hasBacking = hasBacking;
         this.journal = journal;
         this.hadServer = hadServer;
         this.persistenceId = RecordedState.persistenceId(fsid);
@@ -40,6 +42,11 @@ final class JournalLease implements AnswerLease {
     @Override
     public void renew() {
         journal.thenAccept(opened -> opened.renewLease(persistenceId, () -> lost.set(true)));
+    }
+
+    @Override
+    public boolean mayClaimAgain() {
+        return hasBacking.getAsBoolean();
     }
 
     @Override

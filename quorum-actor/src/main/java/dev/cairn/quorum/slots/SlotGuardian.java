@@ -93,6 +93,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private final ServerRoute route;
     private final Supplier<SlotReach> reach;
     private final Consumer<QuorumStatus> listener;
+    private final Consumer<Boolean> backing;
     private final Cluster cluster;
     private final Joining joining;
     private Listed listing = new Listed(Set.of(), Set.of());
@@ -108,17 +109,19 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
 
     /// @param journal  may still be on its way: joining needs none at first, and its steps wait for timers
     /// @param listener hears what there is to see, often; must not block
+    /// @param backing  hears the answer of [Joining#hasBacking] at each tick
     static Behavior<Command> create(QuorumNode.Settings settings, CompletableFuture<Journal> journal, ServerRoute route,
-            Supplier<SlotReach> reach, Consumer<QuorumStatus> listener) {
+            Supplier<SlotReach> reach, Consumer<QuorumStatus> listener, Consumer<Boolean> backing) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
             timers.startTimerWithFixedDelay(Timer.TICK, Joining.TICK);
-            return new SlotGuardian(context, settings, journal, route, reach, listener);
+            return new SlotGuardian(context, settings, journal, route, reach, listener, backing);
         }));
     }
 
     private SlotGuardian(ActorContext<Command> context, QuorumNode.Settings settings, CompletableFuture<Journal> journal,
-            ServerRoute route, Supplier<SlotReach> reach, Consumer<QuorumStatus> listener) {
+            ServerRoute route, Supplier<SlotReach> reach, Consumer<QuorumStatus> listener, Consumer<Boolean> backing) {
         super(context);
+        this.backing = backing;
         this.settings = settings;
         this.journal = journal;
         this.route = route;
@@ -188,6 +191,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         if (reachable.isEmpty() && votes) look(view, voters);
         if (!reachable.isEmpty()) lookForServer();
         if (!reachable.isEmpty()) gossipWhileUnsettled();
+        backing.accept(joining.hasBacking(view));
         var action = joining.tick(view, System.nanoTime());
         switch (action) {
             case WAIT -> {}

@@ -99,4 +99,11 @@ class JoiningTest {
         assertThat(within(tick, view(SELF, 0, 1))).as("the leader gives way last").isEqualTo(Action.WAIT);
         assertThat(within(tick, view(1, 0, 1))).isEqualTo(Action.GIVE_UP_DEPOSED);
     }
+
+    @Test
+    void a_slot_that_returns_from_a_partition_has_no_backing_for_its_server() {
+        assertThat(joining.hasBacking(view(SELF, 0))).as("it still takes itself for the leader").isFalse();
+        assertThat(joining.hasBacking(view(1, 0))).isFalse();
+        assertThat(joining.hasBacking(view(NOBODY, 0, 2))).isTrue();
+    }
 }

@@ -33,6 +33,11 @@ public interface AnswerLease {
         return held();
     }
 
+    /// Whether a server whose term has ended may begin another one. A slot that returns from a partition would depose its successor.
+    default boolean mayClaimAgain() {
+        return true;
+    }
+
     /// Starts to renew; never waits.
     void renew();
 
