@@ -4,7 +4,8 @@ import java.lang.foreign.MemorySegment;
 import java.util.concurrent.CompletableFuture;
 
 /// One device as the rest of Cairn sees it: bytes at offsets, with a volatile cache in front. A write is acknowledged
-/// early; [#flush] makes all earlier writes durable (the hardware's cache included). Safe for many threads at once;
+/// early; [#flush] makes all earlier writes durable (the hardware's cache included). Through the gate of an owned disk, a flush
+/// covers only its own user's writes for certain ([UnflushedRanges]). Safe for many threads at once;
 /// every call may block on the disk, so call it from an I/O thread or a FUSE reader, never from a dispatcher.
 ///
 /// Buffers are native memory owned by the caller; they may be reused when the call returns.
@@ -86,6 +87,11 @@ public interface BlockDevice extends AutoCloseable {
     }
 
     void flush() throws DeviceException;
+
+    /// As [#flush], but writes outside these blocks may stay in the cache.
+    default void flushRange(Extent blocks) throws DeviceException {
+        flush();
+    }
 
     /// Sends earlier writes from a cache of this machine to the device and waits for them, so that a later flush finds less to do.
     /// A hint: nothing is promised of them, and what fails is told by that flush, too.

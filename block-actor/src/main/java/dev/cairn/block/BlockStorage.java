@@ -183,6 +183,8 @@ final class BlockStorage {
     private final class Transfer implements DeviceQueue.Entry, Runnable {
         private final Ask ask;
         private final long sinceNanos = System.nanoTime();
+        /// Null unless the call is a range flush.
+        private Extent flushedRange;
 
         Transfer(Ask ask) {
             this.ask = ask;
@@ -220,6 +222,12 @@ final class BlockStorage {
             });
         }
 
+        @Override
+        public void startRangeFlush(Extent blocks) {
+            flushedRange = blocks;
+            startOnThread();
+        }
+
         private void startOnThread() {
             try {
                 ask.executor.execute(this);
@@ -245,11 +253,22 @@ final class BlockStorage {
             }
             Throwable failure = null;
             try {
-                media.apply(ask.call.user()).serve(ask.call);
+                serve(media.apply(ask.call.user()));
             } catch (DeviceException | RuntimeException | Error e) {
                 failure = e;
             }
             end(failure);
+        }
+
+        private void serve(BlockDevice device) throws DeviceException {
+            if (flushedRange == null) {
+                device.serve(ask.call);
+                return;
+            }
+            if (ask.call.operation() instanceof DeviceOperation.Write write) {
+                device.write(write.byteOffset(), write.from());
+            }
+            device.flushRange(flushedRange);
         }
 
         private void end(Throwable failure) {

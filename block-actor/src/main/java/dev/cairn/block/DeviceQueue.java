@@ -33,6 +33,11 @@ final class DeviceQueue {
 
         void start();
 
+        /// Starts a call that flushes, and has to make only these blocks durable.
+        default void startRangeFlush(Extent blocks) {
+            start();
+        }
+
         void fail(DeviceException why);
     }
 
@@ -42,6 +47,7 @@ final class DeviceQueue {
     private final int blockBytes;
     private final long runningBytesMax;
     private final IoScheduler scheduler;
+    private final UnflushedRanges unflushed;
     private final SlowErrors slowErrors = new SlowErrors();
     /// With the times of their starts, and in that order.
     private final SequencedMap<Entry, Long> running = new LinkedHashMap<>();
@@ -60,7 +66,8 @@ final class DeviceQueue {
     /// @param runningBytesMax a larger call runs alone
     /// @param writesBack      the owner submits a write-back whenever [#wantsWriteBack], so writes may be made to wait for one
     DeviceQueue(String name, int blockBytes, long runningBytesMax, boolean writesBack) {
-        scheduler = new IoScheduler(writesBack);
+        scheduler = new IoScheduler(writesBack, this::smallRange);
+        unflushed = new UnflushedRanges(blockBytes);
         this.name = name;
         this.blockBytes = blockBytes;
         this.runningBytesMax = runningBytesMax;
@@ -114,9 +121,21 @@ final class DeviceQueue {
             waiting.remove(entry);
             running.put(entry, eventNanos);
             runningBytes += entry.call().operation().bytes();
+            var range = scheduler.rangeToFlush(entry);
             scheduler.started(entry, eventNanos);
-            entry.start();
+            unflushed.started(entry, range != null);
+            if (range == null) {
+                entry.start();
+            } else {
+                entry.startRangeFlush(range);
+            }
         }
+    }
+
+    /// Null unless a range flush would do. On the devices of a pair, which have no map version, one user's flush may serve the others.
+    private Extent smallRange(DeviceCall call) {
+        var range = mapVersionMin == 0 ? null : unflushed.toFlush(call);
+        return range != null && range.count() <= IoScheduler.TRACK_BYTES / blockBytes ? range : null;
     }
 
     /// Null if no call may start.
@@ -135,6 +154,7 @@ final class DeviceQueue {
     void ended(Entry entry, Throwable failure, long nowNanos) {
         eventNanos = nowNanos;
         scheduler.ended(entry, nowNanos - running.remove(entry), nowNanos);
+        unflushed.ended(entry, failure == null);
         abandoned.remove(entry);
         runningBytes -= entry.call().operation().bytes();
         if (failure == null) {

@@ -1,10 +1,12 @@
 package dev.cairn.block;
 
+import dev.cairn.linux.Libc;
 import java.lang.foreign.Arena;
+import java.lang.foreign.MemoryLayout;
 import java.lang.foreign.MemorySegment;
-import java.util.Queue;
-import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.Semaphore;
+import java.lang.foreign.ValueLayout;
+import java.util.Deque;
+import java.util.concurrent.ConcurrentLinkedDeque;
 
 /// Direct I/O wants whole blocks of the disk, in memory that is aligned as well. What is not so goes through a buffer; a write of a
 /// part of a block reads the block first. Nobody else writes to that block meanwhile: whoever writes has it for himself.
@@ -13,17 +15,17 @@ final class DirectTransfer {
     static final int ALIGNMENT = 4096;
     private static final int BUFFER_BYTES = 1 << 20;
     private static final int POOLED_MAX = 16;
-    private static final Queue<MemorySegment> POOL = new ConcurrentLinkedQueue<>();
-    private static final Semaphore POOLED = new Semaphore(POOLED_MAX);
+    /// A transfer to a huge page is one segment for the disk instead of hundreds, and was four times as fast on a virtio disk. The
+    /// buffer that was used last comes first, so the others take no memory until they are needed.
+    private static final Deque<MemorySegment> POOL = new ConcurrentLinkedDeque<>(Libc.mapHugePages((long) POOLED_MAX * BUFFER_BYTES)
+            .elements(MemoryLayout.sequenceLayout(BUFFER_BYTES, ValueLayout.JAVA_BYTE)).toList());
 
-    /// A buffer for one transfer. The pool's buffers count against the JVM's limit of direct memory, so there are only a few. Further
-    /// callers allocate what they need and free it at once. They do not wait: the pool may be held up by another device.
+    /// A buffer for one transfer. When the pool is empty, callers allocate what they need and free it at once. They do not wait: the pool
+    /// may be held up by another device.
     private record Buffer(MemorySegment memory, Arena own) implements AutoCloseable {
         static Buffer take(long offset, long bytes) {
-            if (POOLED.tryAcquire()) {
-                var pooled = POOL.poll();
-                return new Buffer(pooled != null ? pooled : Arena.ofAuto().allocate(BUFFER_BYTES, ALIGNMENT), null);
-            }
+            var pooled = POOL.poll();
+            if (pooled != null) return new Buffer(pooled, null);
             var own = Arena.ofConfined();
             return new Buffer(own.allocate(Math.min(BUFFER_BYTES, whole(offset % ALIGNMENT + bytes)), ALIGNMENT), own);
         }
@@ -33,8 +35,7 @@ final class DirectTransfer {
             if (own != null) {
                 own.close();
             } else {
-                POOL.add(memory);
-                POOLED.release();
+                POOL.push(memory);
             }
         }
     }

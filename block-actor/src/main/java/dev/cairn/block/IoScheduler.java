@@ -5,6 +5,7 @@ import java.util.Collection;
 import java.util.EnumSet;
 import java.util.HashSet;
 import java.util.Set;
+import java.util.function.Function;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
@@ -32,6 +33,8 @@ final class IoScheduler {
     private static final int CALLS_MAX = DeviceQueue.RUNNING_MAX * 3 / 8;
     /// No hard disk reads 1 GB/s, so a quicker read has come from the page cache, or from a device that needs no short queue.
     private static final long CACHED_BYTES_PER_NANO = 1;
+    /// Each range flush costs a seek and a flush of the disk's cache. Further ones wait, and share the next write-back.
+    private static final int OVERTAKING_FLUSHES_MAX = 4;
 
     /// The running calls of streams, or of all background work.
     private static final class InFlight {
@@ -58,6 +61,7 @@ final class IoScheduler {
     private record WriteBack(Entry entry, Dirty writes, long sinceNanos) {}
 
     private final boolean isLocal;
+    private final Function<DeviceCall, @Nullable Extent> smallRanges;
     /// Reads and writes share it, so that neither takes the wait for the other as a slow disk.
     private final Throughput throughput = new Throughput(TRACK_BYTES, WINDOW_BYTES_MAX);
     private final InFlight streams = new InFlight();
@@ -75,7 +79,9 @@ final class IoScheduler {
     private long roundTripNanos;
     private boolean throttles;
 
-    IoScheduler(boolean isLocal) {
+    /// @param smallRanges gives the blocks that a call has to flush, if they lie close together
+    IoScheduler(boolean isLocal, Function<DeviceCall, @Nullable Extent> smallRanges) {
+        this.smallRanges = smallRanges;
         this.isLocal = isLocal;
         throttle = new Throttle(isLocal, throughput);
     }
@@ -94,7 +100,8 @@ final class IoScheduler {
             pending.add(entry.call().operation().priority());
             if (entry.call().operation().flushes()) {
                 // Two passes over different pages would make the disk seek between them.
-                if (writeBack == null || (dirty.costBytes == 0 && writeBack.entry.call().operation().flushes())) {
+                if (writeBack == null || (dirty.costBytes == 0 && writeBack.entry.call().operation().flushes())
+                        || rangeToFlush(entry) != null) {
                     return entry;
                 }
                 flushWaits = true;
@@ -111,6 +118,12 @@ final class IoScheduler {
             }
         }
         return null;
+    }
+
+    /// Null unless the call should overtake the streams' writes with a range flush. It never overtakes a write-back that could begin.
+    @Nullable Extent rangeToFlush(Entry entry) {
+        boolean hasStreams = writeBack != null || (!isWriteBackDue() && !dirty.classes.isEmpty());
+        return hasStreams && flushes < OVERTAKING_FLUSHES_MAX ? smallRanges.apply(entry.call()) : null;
     }
 
     /// Whether [#next] has passed over a call that only the [Throttle] holds.
@@ -188,6 +201,10 @@ final class IoScheduler {
                 readBytes += operation.bytes();
                 throughput.began(nowNanos);
             }
+        }
+        if (rangeToFlush(entry) != null) {
+            flushes++;
+            return;
         }
         if (isLocal && operation instanceof DeviceOperation.Write write) {
             dirty.add(write);

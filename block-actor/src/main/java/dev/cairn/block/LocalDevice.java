@@ -2,6 +2,7 @@ package dev.cairn.block;
 
 import dev.cairn.linux.DiskCalls;
 import dev.cairn.linux.Libc;
+import dev.cairn.linux.PageCache;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Path;
@@ -36,6 +37,8 @@ public final class LocalDevice implements BlockDevice {
     /// Linux reports a failed write-back once for each open file. Waiting on `fd` would take the error away from the next flush.
     /// Negative for a device without cached writes.
     private final int writeBackFd;
+    /// For reads past the page cache. Negative for a device that has no direct I/O, or no cache.
+    private final int directFd;
     private final Libc.Stat stat;
     private final long bytes;
     /// Other nodes have it open, too.
@@ -77,6 +80,7 @@ public final class LocalDevice implements BlockDevice {
         writeBackFd = mode == Mode.READ_WRITE ? Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_CLOEXEC) : -1;
         if (mode == Mode.READ_WRITE && writeBackFd < 0)
             throw new DeviceException(name + ": cannot be opened again through /proc/self/fd: " + Libc.reason(-writeBackFd));
+        directFd = shared ? -1 : Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_CLOEXEC);
     }
 
     /// Opens and locks a device in its whole length, without looking at labels; a volume's pair is opened by [VolumeDevices].
@@ -210,11 +214,25 @@ public final class LocalDevice implements BlockDevice {
 
     @Override
     public void serve(DeviceCall call) throws DeviceException {
-        if (readsStreamsExactly && call.operation() instanceof DeviceOperation.Read read && !read.uncached()) {
-            check("read", read.byteOffset(), read.into());
-            transferIn(read.byteOffset(), read.into(), read.priority());
+        if (call.operation() instanceof DeviceOperation.Read(long offset, var into, var uncached, var priority) && !uncached && !shared) {
+            check("read", offset, into);
+            if (priority == IoPriority.STREAM && isColdStream(offset, into)) DirectTransfer.read(offset, into, this::transferInUncached);
+            else transferIn(offset, into, priority);
         } else {
             call.operation().applyTo(this);
+        }
+    }
+
+    /// Such a read of file data bypasses the page cache, because the mount caches the same bytes. Linux first writes the range's dirty
+    /// pages back, so the read finds every earlier write. A link's frame is not aligned, so other machines go on sharing this cache.
+    private boolean isColdStream(long offset, MemorySegment into) throws DeviceException {
+        if (directFd < 0 || blockBytes != DeviceLabel.DATA_BLOCK_BYTES || IoPriority.of(into.byteSize()) != IoPriority.STREAM
+                || !DirectTransfer.isAligned(offset, into)) return false;
+        enter();
+        try {
+            return PageCache.lacksAny(fd, offset, into.byteSize());
+        } finally {
+            leave();
         }
     }
 
@@ -253,13 +271,10 @@ public final class LocalDevice implements BlockDevice {
 
     /// Reads a buffered device past the page cache. False when it has no direct I/O of this size, or is not buffered.
     private boolean readDirectly(long offset, MemorySegment into) throws DeviceException {
-        if (shared) return false;
+        if (directFd < 0) return false;
         enter();
         try {
-            int direct = Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_CLOEXEC);
-            if (direct < 0) return false;
-            long count = Libc.pread(direct, into, into.byteSize(), offset);
-            Libc.close(direct);
+            long count = Libc.pread(directFd, into, into.byteSize(), offset);
             if (count < 0 && count != -Libc.EINVAL) throw failed("read", offset, into.byteSize(), (int) -count);
             return count == into.byteSize();
         } finally {
@@ -270,7 +285,7 @@ public final class LocalDevice implements BlockDevice {
     @Override
     public boolean readWithoutWaiting(long offset, MemorySegment into) throws DeviceException {
         check("read", offset, into);
-        if (shared) return false;
+        if (shared || isColdStream(offset, into)) return false;
         enter();
         try {
             long count = Libc.preadNoWait(fdToRead(IoPriority.of(into.byteSize())), into, into.byteSize(), offset);
@@ -330,6 +345,13 @@ public final class LocalDevice implements BlockDevice {
     @Override
     public void flush() throws DeviceException {
         flush(Libc::fdatasync);
+    }
+
+    /// {@inheritDoc} A file is flushed whole, because its file system's commit would wait for the other writes anyway.
+    @Override
+    public void flushRange(Extent range) throws DeviceException {
+        if (stat.isBlockDevice()) flush(of -> PageCache.flush(of, range.start() * blockBytes, range.count() * blockBytes));
+        else flush();
     }
 
     /// @param fdatasync takes the descriptor, and answers 0 or minus errno
@@ -446,6 +468,7 @@ public final class LocalDevice implements BlockDevice {
     private void release() {
         if (released.getAndSet(true)) return;
         if (writeBackFd >= 0) Libc.close(writeBackFd);
+        if (directFd >= 0) Libc.close(directFd);
         int answer = Libc.close(fd);
         if (answer < 0) LOG.warn("{}: close: {}", name, Libc.reason(-answer));
     }

@@ -197,9 +197,11 @@ public final class Libc {
     }
 
     /// Bound when first asked for, as [ByHandle].
-    private static final class Mapping {
+    static final class Mapping {
         static final int PROT_READ_WRITE = 3, MAP_PRIVATE_ANONYMOUS = 0x22, MAP_SHARED_POPULATE = 0x8001;
         static final MethodHandle MMAP = call("mmap", ADDRESS, ADDRESS, JAVA_LONG, JAVA_INT, JAVA_INT, JAVA_INT, JAVA_LONG);
+        static final int MADV_HUGEPAGE = 14, HUGE_PAGE_BYTES = 2 << 20;
+        static final MethodHandle MADVISE = call("madvise", JAVA_INT, ADDRESS, JAVA_LONG, JAVA_INT);
         static final MethodHandle MUNMAP = call("munmap", JAVA_INT, ADDRESS, JAVA_LONG);
     }
 
@@ -207,6 +209,14 @@ public final class Libc {
     /// be touched). Given back when the arena closes.
     public static MemorySegment map(Arena arena, long bytes) {
         return map(arena, bytes, Mapping.MAP_PRIVATE_ANONYMOUS, -1, 0);
+    }
+
+    /// Memory for the life of the process, in transparent huge pages if the machine has them, and otherwise in ordinary ones.
+    public static MemorySegment mapHugePages(long bytes) {
+        var mapped = map(Arena.global(), bytes + Mapping.HUGE_PAGE_BYTES);
+        var aligned = mapped.asSlice(Math.floorMod(-mapped.address(), Mapping.HUGE_PAGE_BYTES), bytes);
+        var _ = run("madvise", (errno, _) -> (int) Mapping.MADVISE.invokeExact(errno, aligned, bytes, Mapping.MADV_HUGEPAGE));
+        return aligned;
     }
 
     /// A part of a file, shared with whoever else maps it. Given back when the arena closes.
@@ -224,7 +234,7 @@ public final class Libc {
         }
     }
 
-    private static void unmap(MemorySegment mapped) {
+    static void unmap(MemorySegment mapped) {
         run("munmap", (errno, _) -> (int) Mapping.MUNMAP.invokeExact(errno, mapped, mapped.byteSize()));
     }
 

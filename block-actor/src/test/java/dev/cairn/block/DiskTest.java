@@ -12,12 +12,15 @@ import dev.cairn.linux.ChildProcess;
 import dev.cairn.linux.Libc;
 import java.io.RandomAccessFile;
 import java.lang.foreign.Arena;
+import java.lang.foreign.ValueLayout;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
 import java.util.OptionalLong;
+import java.util.SplittableRandom;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
@@ -171,6 +174,57 @@ class DiskTest {
             assertThat(losetup("--set-capacity " + disk)).isTrue();
             assertThatThrownBy(() -> device.write(2 << 20, Arena.ofAuto().allocate(4096)))
                     .hasMessageEndingWith("device ends at 1048576");
+        }
+    }
+
+    private long cacheFlushes() throws Exception {
+        var counts = Files.readString(Path.of("/sys/block", disk.getFileName().toString(), "stat")).strip().split(" +", -1);
+        assumeTrue(counts.length > 15, "needs Linux 5.5");
+        return Long.parseLong(counts[15]);
+    }
+
+    @Test
+    void a_range_flush_takes_its_blocks_to_the_disk_and_empties_the_disks_cache() throws Exception {
+        attach(512);
+        try (var device = LocalDevice.open(disk, READ_WRITE, 4096)) {
+            long flushesBefore = cacheFlushes();
+            device.write(1001 * 4096 + 5, Arena.ofAuto().allocate(9000).fill((byte) 7));
+            device.flushRange(new Extent(1001, 3));
+            assertThat(TestFiles.get(dir.resolve("image"), 1001 * 4096 + 5, 9000)).containsOnly(7);
+            assertThat(cacheFlushes()).isGreaterThan(flushesBefore);
+        }
+    }
+
+    @Test
+    void a_failed_range_flush_fails_all_later_flushes() throws Exception {
+        attach(512);
+        try (var device = LocalDevice.open(disk, READ_WRITE, 4096)) {
+            device.write(2 << 20, Arena.ofAuto().allocate(4096).fill((byte) 7));
+            var within = Duration.ofSeconds(30);
+            assumeTrue(Files.getFileStore(dir).type().equals("ext4"), "only ext4 stops the writers of a file that becomes immutable");
+            assertThat(ChildProcess.run(List.of("chattr", "+i", dir + "/image"), within).code()).isZero();
+            try {
+                assertThatThrownBy(() -> device.flushRange(new Extent(512, 1))).isInstanceOf(DeviceException.class);
+            } finally {
+                assertThat(ChildProcess.run(List.of("chattr", "-i", dir + "/image"), within).code()).isZero();
+            }
+            assertThatThrownBy(device::flush).hasMessageContaining("an earlier flush failed");
+        }
+    }
+
+    @Test
+    void a_cold_stream_bypasses_the_page_cache_and_still_finds_a_buffered_write() throws Exception {
+        attach(512);
+        var expected = new byte[1 << 20];
+        new SplittableRandom(1).nextBytes(expected);
+        TestFiles.put(dir.resolve("image"), 4 << 20, expected);
+        try (var device = LocalDevice.open(disk, READ_WRITE, 4096)) {
+            device.write((4 << 20) + 8192, Arena.ofAuto().allocate(4096).fill((byte) 7));
+            Arrays.fill(expected, 8192, 8192 + 4096, (byte) 7);
+            var into = Arena.ofAuto().allocate(expected.length, 4096);
+            device.serve(new DeviceCall(new DeviceUser(1, 1), new DeviceOperation.Read(4 << 20, into, false), Duration.ZERO));
+            assertThat(into.toArray(ValueLayout.JAVA_BYTE)).isEqualTo(expected);
+            assertThat(device.readWithoutWaiting(4 << 20, into)).as("the range is cached").isFalse();
         }
     }
 }

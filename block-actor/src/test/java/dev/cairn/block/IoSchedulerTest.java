@@ -142,7 +142,7 @@ class IoSchedulerTest {
     }
 
     private void submit(DeviceOperation operation, Runnable then) {
-        var call = new DeviceCall(new DeviceUser(1, 1), operation, Duration.ZERO);
+        var call = new DeviceCall(new DeviceUser(operation.flushes() ? 2 : 1, 1), operation, Duration.ZERO);
         long sinceNanos = nowNanos;
         queue.submit(new DeviceQueue.Entry() {
             @Override
@@ -157,7 +157,17 @@ class IoSchedulerTest {
 
             @Override
             public void start() {
-                endAt(endNanos(operation), operation, () -> {
+                endAtNanos(endNanos(operation));
+            }
+
+            @Override
+            public void startRangeFlush(Extent blocks) {
+                busyUntilNanos = Math.max(busyUntilNanos, nowNanos) + transferNanos(operation.bytes()) + seekNanos / 2 + flushNanos;
+                endAtNanos(busyUntilNanos);
+            }
+
+            private void endAtNanos(long nanos) {
+                endAt(nanos, operation, () -> {
                     queue.ended(this, null, nowNanos);
                     if (queue.wantsWriteBack()) {
                         submit(new DeviceOperation.StartWriteBack(), () -> {});
@@ -231,6 +241,19 @@ class IoSchedulerTest {
             assertThat(reads.longestMillis).isLessThan(150);
             assertThat(fsyncs.longestMillis).isLessThan(300);
         }
+    }
+
+    @RepeatedTest(SEEDS)
+    void on_an_owned_disk_an_fsync_waits_for_one_write_back_and_endless_ones_do_not_starve_a_stream() {
+        queue.requireMap(1, () -> {});
+        var stream = writer(STREAM);
+        var fsyncs = fsyncs(1, 500);
+        measure();
+        assertThat(stream.shareOfDevice()).isGreaterThan(0.88);
+        assertThat(fsyncs.longestMillis).isLessThan(120);
+        fsyncs(8, 1);
+        measure();
+        assertThat(stream.shareOfDevice()).isGreaterThan(0.25);
     }
 
     @RepeatedTest(SEEDS)

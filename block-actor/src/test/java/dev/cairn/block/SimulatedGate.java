@@ -1,14 +1,17 @@
 package dev.cairn.block;
 
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /// The core of a device's actor without the actor, for simulations in other packages.
 public final class SimulatedGate {
     private final DeviceQueue queue = new DeviceQueue("device", DeviceLabel.DATA_BLOCK_BYTES, Long.MAX_VALUE, false);
+    private final UnflushedRanges unflushed = new UnflushedRanges(DeviceLabel.DATA_BLOCK_BYTES);
 
-    /// @param transfer is told when the call may run, and runs its argument when the call has ended
-    public void submit(DeviceCall call, Consumer<Runnable> transfer, Consumer<DeviceException> refused) {
+    /// @param transfer is told when the call may run. It gets the least that an owned disk would flush, or null for everything, and
+    ///                 what it has to run when the call has ended, with the call's failure or null
+    public void submit(DeviceCall call, BiConsumer<Extent, Consumer<DeviceException>> transfer, Consumer<DeviceException> refused) {
         queue.submit(new DeviceQueue.Entry() {
             @Override
             public DeviceCall call() {
@@ -22,7 +25,12 @@ public final class SimulatedGate {
 
             @Override
             public void start() {
-                transfer.accept(() -> queue.ended(this, null, 0));
+                var range = unflushed.toFlush(call);
+                unflushed.started(this, range != null);
+                transfer.accept(range, failure -> {
+                    unflushed.ended(this, failure == null);
+                    queue.ended(this, null, 0);
+                });
             }
 
             @Override

@@ -6,6 +6,7 @@ import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Time;
+import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.config.NodeConfig;
@@ -28,6 +29,8 @@ import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -45,6 +48,8 @@ import java.util.function.Consumer;
 /// meanwhile, and later starts take it from there. Twice, since a node and the commands are different JVMs: once the node is
 /// in this one, once in a process of its own.
 final class Training {
+    private static final int STREAM_MIB = 32;
+    private static final Duration STREAM_WORK = Duration.ofSeconds(3);
     private static final String SIZE = "256M";
     private static final Duration WORK = Duration.ofSeconds(5), CLUSTER_WORK = Duration.ofSeconds(20);
     /// An image may be built on a busy machine.
@@ -102,6 +107,7 @@ final class Training {
         boolean mounts = !node.isDone();
         if (mounts) {
             for (long end = System.nanoTime() + WORK.toNanos(); System.nanoTime() < end; ) useFiles();
+            useStreams(mount, List.of(state.dataImage()));
             commands();
         } else {
             System.err.println("nothing can be mounted here: using the volume without the kernel");
@@ -133,6 +139,7 @@ final class Training {
                 first.mount(new NodeConfig.Mount(otherMount, false, false), Optional.empty(), _ -> {});
                 second.mount(new NodeConfig.Mount(mount, false, false), Optional.empty(), _ -> {});
                 for (long end = System.nanoTime() + CLUSTER_WORK.toNanos(); System.nanoTime() < end; ) takeTurns();
+                useStreams(otherMount, List.of(founder.diskImage(), joiner.diskImage()));
                 first.unmount(otherMount, true);
                 second.unmount(mount, true);
             }
@@ -226,6 +233,31 @@ final class Training {
         for (int i = 0; i < FILES; i += 10) Files.write(dir.resolve("old" + i), bytes, StandardOpenOption.APPEND, StandardOpenOption.DSYNC);
         for (int i = 0; i < FILES; i++) Files.delete(dir.resolve("old" + i));
         Files.delete(dir);
+    }
+
+    /// Without this, a node's first gigabytes would move at half the speed, while the JVM compiles.
+    private void useStreams(Path reader, List<Path> images) throws IOException {
+        var piece = ByteBuffer.allocateDirect(1 << 20);
+        try (var file = FileChannel.open(mount.resolve("stream"), StandardOpenOption.CREATE, StandardOpenOption.WRITE)) {
+            for (int i = 0; i < STREAM_MIB; i++) file.write(piece.clear());
+            file.force(false);
+        }
+        for (long end = System.nanoTime() + STREAM_WORK.toNanos(); System.nanoTime() < end; ) {
+            images.forEach(Training::dropCache);
+            dropCache(reader.resolve("stream"));
+            try (var file = FileChannel.open(reader.resolve("stream"))) {
+                for (int i = 0; i < STREAM_MIB; i++) file.read(piece.clear());
+            }
+        }
+        Files.delete(mount.resolve("stream"));
+    }
+
+    /// After a failure the training only misses the reads from the disk.
+    private static void dropCache(Path file) {
+        int fd = Libc.open(file.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        if (fd < 0) return;
+        Libc.dropCache(fd);
+        Libc.close(fd);
     }
 
     private void takeTurns() throws IOException {

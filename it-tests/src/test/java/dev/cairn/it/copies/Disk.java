@@ -9,6 +9,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceLayer;
 import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.Extent;
 import dev.cairn.block.SimulatedGate;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.proto.DevicesHeard;
@@ -23,6 +24,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
+import java.util.function.Consumer;
 import java.util.stream.IntStream;
 
 /// A device with a volatile cache, behind the real core of a gate. A loss of power tears a sector into old and new cells.
@@ -304,7 +306,7 @@ class Disk {
         }
         inside.add(transfer);
         var at = gate;
-        Runnable submit = () -> at.submit(call, ended -> start(transfer, at, ended), why -> answer(transfer, why));
+        Runnable submit = () -> at.submit(call, (range, ended) -> start(transfer, at, range, ended), why -> answer(transfer, why));
         if (call.session() == 0) {
             submit.run();
         } else {
@@ -313,7 +315,7 @@ class Disk {
         }
     }
 
-    private void start(Link.Transfer transfer, SimulatedGate at, Runnable ended) {
+    private void start(Link.Transfer transfer, SimulatedGate at, Extent flushedRange, Consumer<DeviceException> ended) {
         if (errorNanos > 0 && meetsBadSector(transfer) && history.time.nowNanos() > retriesUntil) {
             retriesSince = history.time.nowNanos();
             retriesUntil = retriesSince + errorNanos;
@@ -327,8 +329,9 @@ class Disk {
         }
         history.time.at(when, history.time.always, () -> {
             if (gate == at) {
-                answer(transfer, land(transfer));
-                ended.run();
+                var failure = land(transfer, history.isPair() ? null : flushedRange);
+                answer(transfer, failure);
+                ended.accept(failure);
             }
         });
     }
@@ -343,7 +346,7 @@ class Disk {
         transfer.answer(failure);
     }
 
-    private DeviceException land(Link.Transfer transfer) {
+    private DeviceException land(Link.Transfer transfer, Extent flushedRange) {
         var call = transfer.call;
         history.say(() -> "%s: %x under version %d: %s".formatted(this, call.user().rid(), call.mapVersion(), transfer));
         if (call.mapVersion() < confirmedVersion && history.omits(Omission.NONE)) {
@@ -357,7 +360,7 @@ class Disk {
             return meetsBadSector(transfer) ? new DeviceException("a sector cannot be read") : null;
         }
         if (call.operation() instanceof DeviceOperation.Flush) {
-            return flush();
+            return flush(flushedRange);
         }
         if (call.operation() instanceof DeviceOperation.Write && writesToFail > 0) {
             writesToFail--;
@@ -389,7 +392,7 @@ class Disk {
         if (hitsCommitted) {
             history.overwritten(first, first + stamps.length);
         }
-        return call.operation().flushes() ? flush() : null;
+        return call.operation().flushes() ? flush(flushedRange) : null;
     }
 
     private void lose(int first, int cells) {
@@ -401,7 +404,7 @@ class Disk {
     }
 
     /// As a local device: after one flush has failed, all fail until the node starts again.
-    private DeviceException flush() {
+    private DeviceException flush(Extent range) {
         if (failsFlush && !failed) {
             failsFlush = false;
             failed = true;
@@ -410,10 +413,12 @@ class Disk {
         if (failed) {
             return new DeviceException("a flush has failed");
         }
-        for (int cell = dirty.nextSetBit(0); cell >= 0; cell = dirty.nextSetBit(cell + 1)) {
+        int first = range == null ? 0 : (int) range.start() * Block.DATA_CELLS;
+        int end = range == null ? cached.length : (int) range.end() * Block.DATA_CELLS;
+        for (int cell = dirty.nextSetBit(first); cell >= 0 && cell < end; cell = dirty.nextSetBit(cell + 1)) {
             durable[cell] = cached[cell];
         }
-        dirty.clear();
+        dirty.clear(first, end);
         return null;
     }
 

@@ -34,6 +34,7 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.pekko.actor.typed.ActorSystem;
@@ -89,12 +90,13 @@ final class DiskKeeper {
         private volatile boolean stamped;
         private volatile int wantedFormat;
         private volatile long farLabelByte;
+        private volatile long keptFarLabelByte;
         /// The label or the stamp is only at the disk's end.
         private volatile boolean startIsLost;
         /// The [Disk#bootAreaChecksum] at the opening. Empty once a read has failed, because each further one could stall the disk.
         private OptionalInt bootArea = OptionalInt.empty();
         /// The label has at least this format.
-        private int format = Formats.V4;
+        private volatile int format = Formats.V4;
         /// Guarded by the keeper.
         private long askedVersion;
         private volatile Optional<SlotMark> mark = Optional.empty();
@@ -136,6 +138,8 @@ final class DiskKeeper {
     private volatile int admittedBootArea;
     private final Surroundings node;
     private final Worker worker;
+    /// Whether the worker waits for its next probe. The disk's reports wake it earlier if there is work.
+    private final AtomicBoolean sleeps = new AtomicBoolean();
     private Duration rest = REST_MIN;
     private volatile Opening opening;
     private volatile String notOpen;
@@ -289,7 +293,8 @@ final class DiskKeeper {
                 }
                 stampOnce(open);
                 followFormat(open);
-                open.disk.keepFarLabelAt(open.stamped ? open.farLabelByte : 0);
+                open.keptFarLabelByte = open.stamped ? open.farLabelByte : 0;
+                open.disk.keepFarLabelAt(open.keptFarLabelByte);
                 followMark(open);
                 long wanted = Math.max(open.wantedGeneration, open.generation);
                 boolean due = System.nanoTime() - probedNanos > PROBE_EVERY.toNanos();
@@ -306,8 +311,16 @@ final class DiskKeeper {
                 open.fail(e);
             }
             probing = null;
-            worker.pause(LOOK_AGAIN);
+            boolean isIdle = !hasWork(open);
+            sleeps.set(isIdle);
+            worker.pause(isIdle ? PROBE_EVERY.minusNanos(System.nanoTime() - probedNanos) : LOOK_AGAIN);
+            sleeps.set(false);
         }
+    }
+
+    private boolean hasWork(Opening open) {
+        return open.failure != null || !open.stamped || open.wantedGeneration > open.generation || open.wantedFormat > open.format
+                || open.farLabelByte != open.keptFarLabelByte || !node.mark.get().or(() -> open.mark).equals(open.mark);
     }
 
     /// A partitioner can write to a disk that is open. The next opening finds out what it has left there.
@@ -324,7 +337,7 @@ final class DiskKeeper {
         return admittedBootArea;
     }
 
-    /// Within one history the stamp needs no flush of its own: no write counts before the disk's next flush.
+    /// The stamp has to be durable before any write counts, and a range flush would leave it out.
     private void stampOnce(Opening open) throws DeviceException {
         var stamp = open.wantedStamp;
         if (open.stamped || stamp.isEmpty()) {
@@ -332,9 +345,7 @@ final class DiskKeeper {
         }
         open.disk.requireGeneration(open.generation);
         new DiskStamp(open.generation, stamp).write(open.disk.device(), node.fsid);
-        if (!stamp.get().getHistory().equals(open.points.getFirst().getHistory())) {
-            open.disk.device().flush();
-        }
+        open.disk.device().flush();
         open.stamped = true;
         node.news.run();
     }
@@ -457,6 +468,9 @@ final class DiskKeeper {
     Optional<DevicesHeard.Device> report(VolumeDevice self) {
         if (activity.filter(DiskActivity::hasAdvanced).isPresent()) {
             gate.noteProgress();
+        }
+        if (Optional.ofNullable(opening).filter(this::hasWork).isPresent() && sleeps.getAndSet(false)) {
+            worker.wake();
         }
         return Optional.ofNullable(opening).map(open -> DevicesHeard.Device.newBuilder()
                 .setDevice(JournalArea.ofDisk(open.endByte).reserve(self.toBuilder()).setUuid(MemberFile.bytes(uuid))

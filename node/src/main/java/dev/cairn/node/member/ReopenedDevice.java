@@ -11,6 +11,10 @@ import java.util.function.Supplier;
 
 /// One disk through all its openings, so that one actor and its sessions outlive them.
 final class ReopenedDevice implements BlockDevice {
+    private interface FlushCall {
+        void on(BlockDevice device) throws DeviceException;
+    }
+
     private final String name;
     private final Supplier<DiskKeeper.Opening> current;
 
@@ -82,9 +86,18 @@ final class ReopenedDevice implements BlockDevice {
 
     @Override
     public void flush() throws DeviceException {
+        flushBy(BlockDevice::flush);
+    }
+
+    @Override
+    public void flushRange(Extent blocks) throws DeviceException {
+        flushBy(device -> device.flushRange(blocks));
+    }
+
+    private void flushBy(FlushCall call) throws DeviceException {
         var opening = opening();
         try {
-            opening.disk.device().flush();
+            call.on(opening.disk.device());
         } catch (DeviceException e) {
             opening.fail(e);
             throw e;
