@@ -18,6 +18,8 @@ import java.util.stream.LongStream;
 /// as it was. What the server believes this mount to hold is what it granted less what commits have reported: in hand,
 /// reserved, referred, being discarded, and what is in a commit that it has not answered yet.
 public final class MountShare {
+    /// 16 MiB. The rest of a smaller share would not last for the time of a commit.
+    private static final long STREAM_BLOCKS_MIN = 4096;
     /// So that a commit's message stays small; what is more follows with the next one.
     private static final int SURPLUS_EXTENTS_MAX = 16 << 10;
     /// A file that wants at least so many blocks at once, 32 KiB, and cannot go on where it was, is being streamed beside
@@ -133,6 +135,12 @@ public final class MountShare {
         if (toldLow) return false;
         toldLow = terms.metadataLow() || terms.dataLow() || metadataBlocks() < terms.metadataLowMark() || dataBlocks() < terms.dataLowMark();
         return toldLow;
+    }
+
+    /// Whether a stream is about to empty the share. The server counts uncommitted blocks as in hand, so only a commit brings a refill.
+    public boolean needsCommitForRefill() {
+        return dataReferred.blocks() >= Math.max(2 * terms.dataLowMark(), STREAM_BLOCKS_MIN)
+                && dataBlocks() < terms.dataLowMark() && !terms.dataLow();
     }
 
     // ---- data

@@ -16,10 +16,34 @@ public final class Throughput {
     /// The rate is a mean of several windows. A stall counts for no longer, so the rate recovers as quickly.
     private static final long MEMORY_NANOS = 4 * TARGET_DELAY_NANOS;
 
+    private static final class Mean {
+        private final double memoryNanos;
+        private double bytes;
+        private double busyNanos;
+
+        Mean(long memoryNanos) {
+            this.memoryNanos = (double) memoryNanos;
+        }
+
+        void add(long movedBytes, long tookNanos) {
+            bytes += (double) movedBytes;
+            busyNanos += (double) tookNanos;
+            if (busyNanos > memoryNanos) {
+                bytes *= memoryNanos / busyNanos;
+                busyNanos = memoryNanos;
+            }
+        }
+
+        long bytesIn(long nanos) {
+            return (long) (bytes * (double) nanos / Math.max(busyNanos, (double) nanos));
+        }
+    }
+
     private final long windowBytesMin;
     private final long windowBytesMax;
-    private double bytes;
-    private double busyNanos;
+    private final Mean steady = new Mean(MEMORY_NANOS);
+    /// With the steady mean alone, a stream on a long link would need seconds to reach its speed.
+    private final Mean recent = new Mean(TARGET_DELAY_NANOS);
     private int active;
     private long sinceNanos;
 
@@ -38,12 +62,8 @@ public final class Throughput {
         active--;
         long tookNanos = Math.max(0, nowNanos - sinceNanos);
         sinceNanos += tookNanos;
-        bytes += (double) movedBytes;
-        busyNanos += (double) tookNanos;
-        if (busyNanos > MEMORY_NANOS) {
-            bytes *= MEMORY_NANOS / busyNanos;
-            busyNanos = (double) MEMORY_NANOS;
-        }
+        steady.add(movedBytes, tookNanos);
+        recent.add(movedBytes, tookNanos);
     }
 
     /// Ends work that says nothing about the path.
@@ -54,16 +74,13 @@ public final class Throughput {
     /// What has to be in flight to fill a link. One round trip only sustains the present rate, and the second lets it grow, as in BBR.
     /// Up to one more call is added, because a window of two calls would otherwise seldom reach the third.
     public long fillBytes(long roundTripNanos) {
-        long movedBytes = roundTripNanos == 0 ? 0 : bytesIn(Math.min(2 * roundTripNanos, MEMORY_NANOS));
+        long movedBytes = roundTripNanos == 0 ? 0 : Math.max(steady.bytesIn(Math.min(2 * roundTripNanos, MEMORY_NANOS)),
+                2 * recent.bytesIn(roundTripNanos));
         return Math.min(movedBytes + Math.min(movedBytes, IoScheduler.TRACK_BYTES), windowBytesMax);
     }
 
     /// What the path moves in that time. The first measurements are not extrapolated.
     public long windowBytes(long nanos) {
-        return Math.clamp(bytesIn(nanos), windowBytesMin, windowBytesMax);
-    }
-
-    private long bytesIn(long nanos) {
-        return (long) (bytes * (double) nanos / Math.max(busyNanos, (double) nanos));
+        return Math.clamp(steady.bytesIn(nanos), windowBytesMin, windowBytesMax);
     }
 }

@@ -185,7 +185,7 @@ public final class Transactions {
 
     /// Whether the open transaction should be committed without anybody asking.
     public boolean wantsCommit() {
-        return open.items.heapBytes() >= dirtyBytesMax || extents() >= EXTENTS_MAX
+        return open.items.heapBytes() >= dirtyBytesMax || extents() >= EXTENTS_MAX || frozen == null && share.needsCommitForRefill()
                 || 2 * blocksCountedOn() > share.metadataBlocks() && !open.items.isEmpty();
     }
 

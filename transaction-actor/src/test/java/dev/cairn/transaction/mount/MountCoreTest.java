@@ -258,6 +258,20 @@ class MountCoreTest {
         assertThat(on(change)).isEmpty();
     }
 
+    @Test
+    void a_stream_commits_for_its_refill_before_its_share_is_empty() {
+        var report = SpaceReport.newBuilder().setMetadata(Space.newBuilder().setTotal(4096)).setData(Space.newBuilder().setTotal(1 << 20));
+        var grant = SpaceGrant.newBuilder().setReport(report).addMetadata(Extent.newBuilder().setStart(100).setCount(1000))
+                .addData(Extent.newBuilder().setStart(1000).setCount(1 << 16));
+        var grew = ServerMessage.newBuilder().setRid(RID).setTerm(1).setVolumeGrew(VolumeGrew.getDefaultInstance()).build();
+        on(answer(sentOn(new MountEvent.Heard(grew)), ServerReply.newBuilder().setRefilled(grant)));
+        var write = operation("write", Operation.Hold.ALLOCATE, false, tx -> tx.referData(tx.reserveData(1 << 13, 0, 0, 0)));
+        for (int eighths = 0; eighths < 6; eighths++) {
+            assertThat(on(write)).noneMatch(MountEffect.WriteCommit.class::isInstance);
+        }
+        assertThat(on(write)).anyMatch(MountEffect.WriteCommit.class::isInstance);
+    }
+
     /// Returns the request that makes the open transaction durable.
     private ServerRequest commitWithFullVolume() {
         var full = SpaceGrant.newBuilder().setReport(FULL).setDataLow(true).addMetadata(Extent.newBuilder().setStart(100).setCount(1000));
