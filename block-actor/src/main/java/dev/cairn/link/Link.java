@@ -12,10 +12,12 @@ import io.netty.channel.SimpleChannelInboundHandler;
 import io.netty.channel.socket.nio.NioChannelOption;
 import io.netty.handler.timeout.IdleState;
 import io.netty.handler.timeout.IdleStateEvent;
+import io.netty.handler.timeout.IdleStateHandler;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.security.SecureRandom;
 import java.util.Map;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -149,6 +151,9 @@ public final class Link {
     /// bytes. Without heartbeats there are none, so the other side sees an orderly close, which proves the end.
     public void quiet() {
         quiet = true;
+        // Its timers would go on waking the link's thread.
+        var pipeline = channel.pipeline();
+        channel.eventLoop().execute(() -> Optional.ofNullable(pipeline.get(IdleStateHandler.class)).ifPresent(pipeline::remove));
         var config = channel.config();
         config.setOption(NioChannelOption.of(ExtendedSocketOptions.TCP_KEEPIDLE), 1);
         config.setOption(NioChannelOption.of(ExtendedSocketOptions.TCP_KEEPINTERVAL), 1);

@@ -37,6 +37,7 @@ public final class Worker implements AutoCloseable {
     private final Step step;
     private final Semaphore wakeUps = new Semaphore(0);
     private Runnable lastStep = () -> {};
+    private Duration nextPause;
     private volatile Status status;
     private volatile Thread thread;
     private volatile boolean closed;
@@ -78,8 +79,9 @@ public final class Worker implements AutoCloseable {
         thread = Threads.start("cairn-" + status.name, () -> {
             pause(delay);
             while (!closed) {
+                nextPause = interval;
                 runStep();
-                pause(status.state == State.FAILED && interval.compareTo(FAILED_INTERVAL) < 0 ? FAILED_INTERVAL : interval);
+                pause(status.state == State.FAILED && interval.compareTo(FAILED_INTERVAL) < 0 ? FAILED_INTERVAL : nextPause);
             }
             RUNNING.remove(this);
             lastStep.run();
@@ -100,6 +102,11 @@ public final class Worker implements AutoCloseable {
             boolean retries = System.nanoTime() - status.sinceNanos < retryFor.toNanos();
             status = new Status(status.name, retries ? State.RETRYING : State.FAILED, status.sinceNanos, why);
         }
+    }
+
+    /// For a step that has found no work: the next one follows after this time instead of the interval, or when the worker is woken.
+    public void sleepAfterStep(Duration time) {
+        nextPause = time;
     }
 
     /// For the step: waits until the time is over, or the worker is woken or closed.

@@ -18,11 +18,13 @@ import org.slf4j.LoggerFactory;
 @NullMarked
 public final class Compaction implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Compaction.class);
-    private static final Duration LOOK_EVERY = Duration.ofMillis(250);
+    private static final Duration RETRY_AFTER = Duration.ofMillis(250);
+    /// A new round wakes the worker. Only a look shows that the mount has become read-only, or has registered anew.
+    private static final Duration LOOK_EVERY = Duration.ofSeconds(5);
     private static final Duration ENDS_WITHIN = Duration.ofSeconds(5);
 
     private final ExecutorService movers = Threads.pool("cairn-compaction-move", Compactor.FILES_AT_ONCE);
-    private final Worker worker = new Worker("compaction", LOOK_EVERY, this::compact).endingWith(movers::shutdown);
+    private final Worker worker = new Worker("compaction", RETRY_AFTER, this::compact).endingWith(movers::shutdown);
     private final ScrubView mount;
     private final Compactor compactor;
 
@@ -39,10 +41,12 @@ public final class Compaction implements AutoCloseable {
     }
 
     private void compact() throws DeviceException {
+        mount.chunks().compaction.onNewRound(worker::wake);
         boolean hasWork = true;
         while (hasWork && !worker.isClosed()) {
             hasWork = compactor.step();
         }
+        worker.sleepAfterStep(LOOK_EVERY);
     }
 
     @Override

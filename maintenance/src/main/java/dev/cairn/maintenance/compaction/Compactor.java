@@ -41,8 +41,6 @@ final class Compactor {
     /// The walk for further files pauses at so many parts.
     private static final int WAITING_PARTS_MAX = 4096;
     private static final int MOVE_BLOCKS_MAX = Stripes.BLOCKS;
-    /// To find out whether the mount is read-only, the node has to parse the kernel's table of mounts.
-    private static final int IDLE_STEPS_PER_CHECK = 20;
     private static final ThreadLocal<MemorySegment> BUFFERS =
             ThreadLocal.withInitial(() -> Arena.ofAuto().allocate((long) MOVE_BLOCKS_MAX * Sizes.BLOCK_BYTES, Sizes.BLOCK_BYTES));
 
@@ -61,7 +59,6 @@ final class Compactor {
     private boolean wrapped;
     private boolean walked;
     private boolean needsNewest;
-    private long idleSteps;
 
     Compactor(ScrubView live, Executor movers, LongConsumer movedBytes) {
         this.movers = movers;
@@ -73,9 +70,6 @@ final class Compactor {
     boolean step() throws DeviceException {
         var orders = live.chunks().compaction;
         var round = orders.pending().orElse(null);
-        if (round == null && idleSteps++ % IDLE_STEPS_PER_CHECK != 0) {
-            return false;
-        }
         boolean able = !live.readOnly.getAsBoolean();
         orders.setAble(able);
         if (round == null || !able) {

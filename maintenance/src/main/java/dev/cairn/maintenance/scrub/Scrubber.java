@@ -58,6 +58,7 @@ import org.slf4j.event.Level;
 public final class Scrubber implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(Scrubber.class);
     private static final Duration TEND_EVERY = Duration.ofMillis(250);
+    private static final Duration TEND_IDLE_EVERY = Duration.ofSeconds(1);
     private static final int LISTED_MAX = 1000;
     /// How often the state is saved, and damaged files are looked at for whether they have been replaced.
     private static final Duration TIDY_EVERY = Duration.ofSeconds(5);
@@ -342,6 +343,11 @@ public final class Scrubber implements AutoCloseable {
             save();
             repairer.wake();
         }
+        if (isIdle()) tender.sleepAfterStep(TEND_IDLE_EVERY);
+    }
+
+    private synchronized boolean isIdle() {
+        return verifications.isIdle() && pass.status().getState() != State.RUNNING;
     }
 
     /// Returns whether the scrub's state has changed, or a verification has begun.

@@ -42,6 +42,10 @@ final class Verifications {
         }
     }
 
+    boolean isIdle() {
+        return running.isEmpty();
+    }
+
     private void end(int device) {
         Optional.ofNullable(running.remove(device)).ifPresent(DiskPass::cancel);
     }

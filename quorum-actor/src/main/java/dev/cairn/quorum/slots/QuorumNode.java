@@ -94,7 +94,9 @@ public abstract sealed class QuorumNode implements ServerAccess permits OnlySlot
     ///
     /// @param overrides of any of its settings; usually empty
     public static ActorSystem<?> startMounts(Config overrides) {
-        return ActorSystem.create(Behaviors.empty(), "cairn-mounts", overrides.withFallback(ConfigFactory.parseString("pekko.actor.provider = local"))
+        // No failover waits for this system's timers, and its scheduler wakes at every tick.
+        var own = "pekko { actor.provider = local, scheduler.tick-duration = 100ms }";
+        return ActorSystem.create(Behaviors.empty(), "cairn-mounts", overrides.withFallback(ConfigFactory.parseString(own))
                 .withFallback(ClusterMember.defaults()).resolve());
     }
 

@@ -11,9 +11,19 @@ public final class CompactionOrders {
     private volatile CompactionRound assigned = CompactionRound.getDefaultInstance();
     private volatile long finishedId;
     private volatile boolean able = true;
+    private volatile Runnable listener = () -> {};
 
     public void assign(CompactionRound round) {
+        boolean isNew = round.getId() != assigned.getId();
         assigned = round;
+        if (isNew) {
+            listener.run();
+        }
+    }
+
+    /// @param next replaces the former listener, and must not block
+    public void onNewRound(Runnable next) {
+        listener = next;
     }
 
     /// The round that this mount has to work at.
