@@ -62,7 +62,9 @@ public final class NodeContext {
             try {
                 part.close();
             } catch (Exception second) {
-                why.addSuppressed(second);
+                if (!second.equals(why)) {
+                    why.addSuppressed(second);
+                }
             }
         }
     }
