@@ -120,10 +120,9 @@ final class IoScheduler {
         return null;
     }
 
-    /// Null unless the call should overtake the streams' writes with a range flush. It never overtakes a write-back that could begin.
+    /// Null unless the call should run as a range flush, beside the running write-back and ahead of the writes that collect for the next.
     @Nullable Extent rangeToFlush(Entry entry) {
-        boolean hasStreams = writeBack != null || (!isWriteBackDue() && !dirty.classes.isEmpty());
-        return hasStreams && flushes < OVERTAKING_FLUSHES_MAX ? smallRanges.apply(entry.call()) : null;
+        return writeBack != null && flushes < OVERTAKING_FLUSHES_MAX ? smallRanges.apply(entry.call()) : null;
     }
 
     /// Whether [#next] has passed over a call that only the [Throttle] holds.

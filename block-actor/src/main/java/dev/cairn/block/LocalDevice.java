@@ -37,6 +37,8 @@ public final class LocalDevice implements BlockDevice {
     /// Linux reports a failed write-back once for each open file. Waiting on `fd` would take the error away from the next flush.
     /// Negative for a device without cached writes.
     private final int writeBackFd;
+    /// Of two flushes that overlap on `fd`, only one hears of a failure. So each also asks here, one at a time. Negative like the above.
+    private final int errorFd;
     /// For reads past the page cache. Negative for a device that has no direct I/O, or no cache.
     private final int directFd;
     private final Libc.Stat stat;
@@ -78,8 +80,11 @@ public final class LocalDevice implements BlockDevice {
         blocks = bytes / blockBytes;
         if (shared) checkShareable();
         writeBackFd = mode == Mode.READ_WRITE ? Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_CLOEXEC) : -1;
-        if (mode == Mode.READ_WRITE && writeBackFd < 0)
-            throw new DeviceException(name + ": cannot be opened again through /proc/self/fd: " + Libc.reason(-writeBackFd));
+        errorFd = writeBackFd < 0 ? writeBackFd : Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_CLOEXEC);
+        if (mode == Mode.READ_WRITE && errorFd < 0) {
+            if (writeBackFd >= 0) Libc.close(writeBackFd);
+            throw new DeviceException(name + ": cannot be opened again through /proc/self/fd: " + Libc.reason(-errorFd));
+        }
         directFd = shared ? -1 : Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_CLOEXEC);
     }
 
@@ -362,7 +367,7 @@ public final class LocalDevice implements BlockDevice {
             if (earlier != null) throw new DeviceException(name + ": an earlier flush failed (" + earlier
                     + "), so writes before it may be lost; nothing is promised until the device is opened again");
             int answer = fdatasync.applyAsInt(fd);
-            if (answer == 0) answer = writeBackAnswer;
+            if (answer == 0) answer = writeBackError();
             if (answer == 0) return;
             // Not remembered: a shared device has no pages here that the kernel could drop.
             if (isShutOut(-answer)) throw new ShutOutException(name + ": flush: " + Libc.reason(-answer));
@@ -373,6 +378,18 @@ public final class LocalDevice implements BlockDevice {
         }
     }
 
+    /// Answers 0, or minus errno once any write-back has failed.
+    private synchronized int writeBackError() {
+        int answer = errorFd < 0 ? 0 : Libc.takeWriteBackError(errorFd);
+        if (isLoss(answer)) writeBackAnswer = answer;
+        return writeBackAnswer;
+    }
+
+    /// A file's other errors only say that its file system lacks the call.
+    private boolean isLoss(int answer) {
+        return answer == -Libc.EIO || answer == -Libc.ENOSPC || answer != 0 && stat.isBlockDevice();
+    }
+
     /// {@inheritDoc} It empties a block device's own cache too, which would hide a long queue. For a file that would cost a commit of
     /// its file system each time.
     @Override
@@ -381,7 +398,7 @@ public final class LocalDevice implements BlockDevice {
         enter();
         try {
             int answer = stat.isBlockDevice() ? Libc.fdatasync(writeBackFd) : Libc.writeBack(writeBackFd);
-            if (answer == -Libc.EIO || answer == -Libc.ENOSPC || answer != 0 && stat.isBlockDevice()) writeBackAnswer = answer;
+            if (isLoss(answer)) writeBackAnswer = answer;
             if (answer != 0) throw new DeviceException(name + ": write-back: " + Libc.reason(-answer));
         } finally {
             leave();
@@ -468,6 +485,7 @@ public final class LocalDevice implements BlockDevice {
     private void release() {
         if (released.getAndSet(true)) return;
         if (writeBackFd >= 0) Libc.close(writeBackFd);
+        if (errorFd >= 0) Libc.close(errorFd);
         if (directFd >= 0) Libc.close(directFd);
         int answer = Libc.close(fd);
         if (answer < 0) LOG.warn("{}: close: {}", name, Libc.reason(-answer));

@@ -29,7 +29,7 @@ public final class Libc {
     public static final int FALLOC_FL_KEEP_SIZE = 1, FALLOC_FL_PUNCH_HOLE = 2;
     public static final int O_APPEND = 02000, O_NONBLOCK = 04000;
     public static final int RWF_NOWAIT = 8;
-    private static final int SYNC_FILE_RANGE_WRITE_AND_WAIT = 7;
+    private static final int SYNC_FILE_RANGE_WAIT_BEFORE = 1, SYNC_FILE_RANGE_WRITE_AND_WAIT = 7;
     public static final int AT_EMPTY_PATH = 0x1000, AT_FDCWD = -100;
     public static final long BLKGETSIZE64 = 0x80081272L, BLKDISCARD = 0x1277L;
     static final int STATX_BASIC_STATS = 0x7ff;
@@ -267,6 +267,12 @@ public final class Libc {
     public static int writeBack(int fd) {
         return runRepeating("sync_file_range", (errno, _) ->
                 (int) SYNC_FILE_RANGE.invokeExact(errno, fd, 0L, 0L, SYNC_FILE_RANGE_WRITE_AND_WAIT));
+    }
+
+    /// Takes the error of a failed write-back that this open file has not heard of yet. It waits for nothing.
+    public static int takeWriteBackError(int fd) {
+        return runRepeating("sync_file_range", (errno, _) ->
+                (int) SYNC_FILE_RANGE.invokeExact(errno, fd, Long.MAX_VALUE / 2, 1L, SYNC_FILE_RANGE_WAIT_BEFORE));
     }
 
     /// Bound when first asked for, as [ByHandle] is.

@@ -196,7 +196,7 @@ class DiskTest {
     }
 
     @Test
-    void a_failed_range_flush_fails_all_later_flushes() throws Exception {
+    void a_failed_range_flush_fails_a_concurrent_flush_and_all_later_ones() throws Exception {
         attach(512);
         try (var device = LocalDevice.open(disk, READ_WRITE, 4096)) {
             device.write(2 << 20, Arena.ofAuto().allocate(4096).fill((byte) 7));
@@ -204,7 +204,11 @@ class DiskTest {
             assumeTrue(Files.getFileStore(dir).type().equals("ext4"), "only ext4 stops the writers of a file that becomes immutable");
             assertThat(ChildProcess.run(List.of("chattr", "+i", dir + "/image"), within).code()).isZero();
             try {
-                assertThatThrownBy(() -> device.flushRange(new Extent(512, 1))).isInstanceOf(DeviceException.class);
+                assertThatThrownBy(() -> device.flush(fd -> {
+                    assertThatThrownBy(() -> device.flushRange(new Extent(512, 1))).isInstanceOf(DeviceException.class);
+                    assertThat(Libc.fdatasync(fd)).as("Linux reports the failure only once").isZero();
+                    return 0;
+                })).isInstanceOf(DeviceException.class);
             } finally {
                 assertThat(ChildProcess.run(List.of("chattr", "-i", dir + "/image"), within).code()).isZero();
             }

@@ -94,7 +94,8 @@ class RangeFlushTest {
         var random = new SplittableRandom(run.getCurrentRepetition());
         queue.requireMap(1, () -> {});
         for (int step = 0; step < 4000; step++) {
-            nowNanos += random.nextLong(40_000_000);
+            // A slow disk has a small window, and so is mostly in a write-back.
+            nowNanos += random.nextLong(400_000_000);
             if (running.size() > random.nextInt(6) || (!running.isEmpty() && queue.hasWaiting() && random.nextBoolean())) {
                 running.remove(random.nextInt(running.size())).end(random.nextInt(20) > 0);
             } else {

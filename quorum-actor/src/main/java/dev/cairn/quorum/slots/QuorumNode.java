@@ -94,9 +94,7 @@ public abstract sealed class QuorumNode implements ServerAccess permits OnlySlot
     ///
     /// @param overrides of any of its settings; usually empty
     public static ActorSystem<?> startMounts(Config overrides) {
-        // No failover waits for this system's timers, and its scheduler wakes at every tick.
-        var own = "pekko { actor.provider = local, scheduler.tick-duration = 100ms }";
-        return ActorSystem.create(Behaviors.empty(), "cairn-mounts", overrides.withFallback(ConfigFactory.parseString(own))
+        return ActorSystem.create(Behaviors.empty(), "cairn-mounts", overrides.withFallback(ConfigFactory.parseString("pekko.actor.provider = local"))
                 .withFallback(ClusterMember.defaults()).resolve());
     }
 
