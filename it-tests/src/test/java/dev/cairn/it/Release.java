@@ -35,7 +35,7 @@ enum Release {
             echo "$kept/cairn"
             """;
 
-    private final String commit;
+    final String commit;
     /// That of a new volume without parity.
     final int format;
 

@@ -56,18 +56,38 @@ class SharedAddressTest {
                 "begin_rebuild", "start_writers", "trial loses_cable moves 30 60", "rebuild_runs"));
     }
 
+    @Test
+    void the_package_runs_a_cluster_and_its_gateways_on_debian_13() throws IOException {
+        DebianTool.assumeInstalled("mmdebstrap", "mmdebstrap");
+        DebianTool.assumeInstalled("asciidoctor", "asciidoctor");
+        runFromStart(Stream.of("use_debian_13", "make_cluster -o gateway", "start_single_gateway", "single_gateway_is_taken_over",
+                "share_snapshots", "start_writers", "upload_spans trial loses_power moves 30 60"));
+    }
+
+    /// One client is upgraded before the cluster, and the other one after it.
+    @Test
+    void a_site_of_version_0_8_is_upgraded_under_its_clients_and_its_gateway() throws IOException {
+        runFromStart(Stream.of("use_release %s %s".formatted(Release.V0_8.commit, Release.V0_8.launcher().getParent()), "make_cluster",
+                "start_old_gateway", "start_clients", "start_writers", "upgrade c /client", "upgrade a /archive -o gateway",
+                "upgrade b /archive", "upgrade c /archive", "upgrade b /client", "upgrade_is_complete"));
+    }
+
     private static void trials(String... trials) throws IOException {
         run(Stream.concat(Stream.of("enable_all", "enter_once", "start_writers"),
                 Stream.of(trials).flatMap(trial -> Collections.nCopies(REPEATS, "upload_spans trial " + trial).stream())));
     }
 
     private static void run(Stream<String> steps) throws IOException {
+        runFromStart(Stream.concat(Stream.of("make_cluster -o gateway"), steps));
+    }
+
+    private static void runFromStart(Stream<String> steps) throws IOException {
         BootTest.needsNamespaces();
         DebianTool.assumeThere("ctdb", "ctdb libnss-systemd");
         DebianTool.assumeThere("ethtool", "ethtool");
         DebianTool.assumeThere("iptables", "iptables");
         DebianTool.assumeThere("linux.uml", "user-mode-linux");
         assumeTrue(Files.exists(Path.of("/dev/net/tun")), "the guest's network needs /dev/net/tun");
-        GatewaysTest.run("shared-address.sh", Stream.concat(Stream.of("make_cluster -o gateway"), steps));
+        GatewaysTest.run("shared-address.sh", steps);
     }
 }

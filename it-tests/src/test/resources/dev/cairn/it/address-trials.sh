@@ -53,7 +53,7 @@ await_writers() {    # [FILES]
 
 # A fault strikes $victim, the holder, or $other. Then no acknowledgement may be lost, and no pause may be longer than its limit.
 trial() {    # FAULT moves|stays|returns SECONDS NFS_SECONDS
-    local victim other leader began protocol pause last line within=true
+    local victim other leader began
     await_health
     # The worst case is the loss of CTDB's leader.
     leader=$(on a 'ctdb leader' | tr 012 abc)
@@ -66,9 +66,19 @@ trial() {    # FAULT moves|stays|returns SECONDS NFS_SECONDS
     $1
     await_health
     await_writers
-    line="$1: from $victim to $(holders | xargs), load $(cut -d ' ' -f 1 /proc/loadavg)"
+    verify_writers "$1: from $victim to $(holders | xargs)" "$began" "$3" "$4"
+    [ "$(holders | wc -l)" = 1 ]
+    case $2 in
+    moves) is_free_of_address "$victim"; has_moved_since "$other" "$began" ;;
+    stays) [ "$(holders)" = "$victim" ]; if has_moved_since "$victim" "$began"; then return 1; fi ;;
+    esac
+}
+
+verify_writers() {    # TITLE SINCE SECONDS NFS_SECONDS
+    local protocol pause last line within=true
+    line="$1, load $(cut -d ' ' -f 1 /proc/loadavg)"
     for protocol in "${protocols[@]}"; do
-        read -r pause last < <(awk -v since="$began" '$2 !~ /^[0-9]+$/ { next }
+        read -r pause last < <(awk -v since="$2" '$2 !~ /^[0-9]+$/ { next }
             $1 > since && $1 - at > max { max = $1 - at } { at = $1; last = $2 }
             END { printf "%.1f %d\n", max, last }' "$W/$protocol.log")
         on "$(holders)" "python3 -B ${here@Q}/address_clients.py verify $protocol $run $last" >/dev/null
@@ -76,11 +86,6 @@ trial() {    # FAULT moves|stays|returns SECONDS NFS_SECONDS
         [ "${pause%.*}" -lt "$([ "$protocol" = nfs ] && echo "$4" || echo "$3")" ] || within=false
     done
     echo "$line"
-    [ "$(holders | wc -l)" = 1 ]
-    case $2 in
-    moves) is_free_of_address "$victim"; has_moved_since "$other" "$began" ;;
-    stays) [ "$(holders)" = "$victim" ]; if has_moved_since "$victim" "$began"; then return 1; fi ;;
-    esac
     $within
 }
 

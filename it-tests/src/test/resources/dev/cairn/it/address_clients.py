@@ -10,7 +10,7 @@ import sys
 import time
 from pathlib import Path
 
-from gateways import refused
+from refusals import refused
 
 ADDRESS = '10.78.0.100'
 # As in Windows and boto3. So only a reset by the next holder can end a wait in time.

@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 from nfs_client import UNLOCK, NfsClient
+from refusals import refused
 
 UP = 'cairn up --at-boot --data-size 1G --listen $ADDRESS /archive'
 SHARED = Path('/other/shared')
@@ -45,16 +46,6 @@ def eventually(action):
             if time.monotonic() > end:
                 raise
             time.sleep(1)
-
-
-def refused(reason: str, action, *arguments, **named) -> None:
-    try:
-        action(*arguments, **named)
-    except Exception as error:
-        assert reason in str(error), error
-        print('refused:', error)
-    else:
-        raise AssertionError(f'expected {reason}')
 
 
 def release(path: Path) -> int:

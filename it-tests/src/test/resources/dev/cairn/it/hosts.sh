@@ -2,6 +2,7 @@
 #
 #   W       an empty directory. W/HOST is that host's root file system, and outlives a shutdown
 #   SHARED  an array of this machine's directories, which the hosts see read-only at the same paths
+#   BOOTSTRAPPED  optionally a root of another distribution, whose programs, settings and units the hosts get
 #
 # A host sees none of this machine's units, disks or networks, and its changes to /usr go to an overlay.
 declare -A outer init
@@ -31,15 +32,20 @@ make_host() (    # HOST
     cd "$W/$1"
     mkdir -p usr etc/systemd/system units proc sys dev run tmp var/tmp var/log root old
     for dir in bin sbin lib lib64; do ln -s usr/$dir $dir; done
-    cp -a /etc/alternatives etc/
-    find /etc -maxdepth 1 -name 'java*' -exec cp -a {} etc/ \;
-    echo 'root:x:0:0::/root:/bin/sh' >etc/passwd
-    echo 'root:x:0:' >etc/group
+    if [ -n "${BOOTSTRAPPED-}" ]; then
+        cp -a "$BOOTSTRAPPED"/{etc,var} .
+        echo "$1" >etc/hostname
+    else
+        cp -a /etc/alternatives etc/
+        find /etc -maxdepth 1 -name 'java*' -exec cp -a {} etc/ \;
+        echo 'root:x:0:0::/root:/bin/sh' >etc/passwd
+        echo 'root:x:0:' >etc/group
+        cp /lib/systemd/system/{{local-fs,sysinit,basic,multi-user,network,network-online,shutdown,umount,final,exit}.target,systemd-exit.service} units/
+    fi
     tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
     : >etc/environment
     printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$1" >etc/hosts
     for other in a b c; do [ $other = "$1" ] || echo "$(address $other) $other" >>etc/hosts; done
-    cp /lib/systemd/system/{{local-fs,sysinit,basic,multi-user,network,network-online,shutdown,umount,final,exit}.target,systemd-exit.service} units/
     mkdir units/multi-user.target.wants units/service.d
     printf '[Service]\nStandardOutput=append:/var/log/units\n' >units/service.d/log.conf
     cat >units/network.service <<END
@@ -56,13 +62,13 @@ END
     ln -s ../network.service units/multi-user.target.wants/
 )
 
-become_host() {    # ROOT SHARED...
-    local root=$1
-    shift
+become_host() {    # ROOT BOOTSTRAPPED SHARED...
+    local root=$1 base=$2
+    shift 2
     mount --bind "$root" "$root"
     cd "$root"
     # An overlay cannot keep its changes on another overlay.
-    mount -t overlay -o "lowerdir=/usr,upperdir=$root.usr,workdir=$root.work" overlay usr || mount -o bind,ro /usr usr
+    mount -t overlay -o "lowerdir=$base/usr,upperdir=$root.usr,workdir=$root.work" overlay usr || mount -o bind,ro "$base/usr" usr
     for dir; do mkdir -p ".$dir"; mount -o bind,ro "$dir" ".$dir"; done
     mount -t proc proc proc
     mount -o bind,ro proc/sys proc/sys
@@ -75,7 +81,7 @@ become_host() {    # ROOT SHARED...
     umount -l /old
     until ip link set eth up 2>/dev/null; do sleep 0.1; done
     exec setpriv --bounding-set -sys_time,-sys_module,-sys_boot,-sys_rawio,-mknod env -i container=test \
-        SYSTEMD_UNIT_PATH=/etc/systemd/system:/run/systemd/transient:/units SYSTEMD_GENERATOR_PATH=/none \
+        SYSTEMD_UNIT_PATH=/etc/systemd/system:/run/systemd/transient:/units${base:+:/usr/lib/systemd/system} SYSTEMD_GENERATOR_PATH=/none \
         /lib/systemd/systemd --unit=multi-user.target --log-target=null
 }
 
@@ -87,7 +93,7 @@ boot() {    # HOST...
         (
             echo $BASHPID >"$group/$host/cgroup.procs"
             exec setpriv --pdeathsig KILL unshare -mpnuiC --fork --kill-child \
-                bash -ec "$(declare -f become_host); become_host \"\$@\"" host "$W/$host" "${SHARED[@]}"
+                bash -ec "$(declare -f become_host); become_host \"\$@\"" host "$W/$host" "${BOOTSTRAPPED-}" "${SHARED[@]}"
         ) &
         outer[$host]=$!
         await pgrep -P $!

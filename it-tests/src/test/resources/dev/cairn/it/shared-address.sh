@@ -1,17 +1,18 @@
 #!/bin/bash
 # shared-address.sh REPOSITORY DIR VERSITYGW STEP...: makes a cluster on three hosts with systemd, and runs each step, which is a function
-# of this script or of address-trials.sh with its arguments. VERSITYGW may be empty. See SharedAddressTest.
+# of this script or of its parts, with its arguments. VERSITYGW may be empty. See SharedAddressTest.
 # shellcheck disable=SC2016,SC2154
 set -eEu -o pipefail
-here=$(dirname "$0") repository=$1 versitygw=$3
+here=$(dirname "$(readlink -f "$0")") repository=$1 versitygw=$3
 # shellcheck disable=SC2034
 W=$2 SHARED=("$1" "$("$1/cairn" java-home)")
 ADDRESS=10.78.0.100 protocols=(smb nfs ${versitygw:+s3})
 export S3_KEY='' AWS_EC2_METADATA_DISABLED=true
-# shellcheck source=/dev/null
-. "$here/hosts.sh"
-# shellcheck source=/dev/null
-. "$here/address-trials.sh"
+installer=install_packages small_heap='300m -XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining'
+for part in hosts address-trials debian-13 gateway-upgrade; do
+    # shellcheck source=/dev/null
+    . "$here/$part.sh"
+done
 trap 'echo "failed in line $LINENO: $BASH_COMMAND"; tail -n 40 "$W"/?/var/log/units' ERR
 
 in_network() { nsenter -t "$switch" -n "$@"; }
@@ -37,15 +38,13 @@ follow() {    # HOST HEADING [GUIDE]
 install_packages() {    # HOST
     cat >"$W/$1/etc/environment" <<END
 PATH=${repository@Q}:\$PATH JAVA_HOME=${SHARED[1]@Q} CAIRN_JAR=${repository@Q}/node/target/cairn-node.jar
-CAIRN_HEAP='300m -XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining'
+CAIRN_HEAP=${small_heap@Q}
 END
     DESTDIR=$W/$1/root/package "$repository/deploy/install" --prefix /usr
     cp -a /etc/{ctdb,ganesha,netconfig,protocols,services} "$W/$1/etc/"
-    [ -z "$versitygw" ] || cp "$versitygw" "/proc/${init[$1]}/root/usr/local/bin/"
     on "$1" "ln -sf ${repository@Q}/cairn /usr/bin/cairn"'
         cp -r /root/package/usr/share/doc/cairn /usr/share/doc/
         cp /root/package/usr/lib/systemd/system/* /lib/systemd/system/{ctdb,smbd}.service /units/
-        echo Environment=AWS_EC2_METADATA_DISABLED=true >>/units/service.d/log.conf
         mkdir -p /etc/samba /var/{lib/samba/private,cache/samba,log/{samba,ctdb},lib/ctdb/{volatile,persistent,state}}
         cp /usr/share/samba/smb.conf /etc/samba/
         printf "%s: files systemd\n" passwd group >/etc/nsswitch.conf
@@ -62,7 +61,9 @@ make_cluster() {    # OPTION...: for the hosts b and c, to save the restart that
     boot a b c
     in_network sh -c 'ip link set switch address 02:00:00:00:00:09; ip address add 10.78.0.9/24 dev switch'
     for host in a b c; do
-        install_packages $host
+        echo Environment=AWS_EC2_METADATA_DISABLED=true >>"$W/$host/units/service.d/log.conf"
+        [ -z "$versitygw" ] || cp "$versitygw" "/proc/${init[$host]}/root/usr/local/bin/"
+        $installer $host
         on $host "truncate -s 600M /root/disk{1,2}
             cairn up $join --listen $(address $host) --device=/root/disk{1,2} --at-boot -o http=9477 /archive" >"$W/up"
         [ $host = c ] || join="$* $(grep -oP -m1 -- '--join \S+' "$W/up")"
@@ -99,6 +100,10 @@ enter_once() {
     follow b Users
     follow c Exports
     [ -z "$versitygw" ] || S3_KEY=scanner:$(follow b 'S3 keys' | tail -n 1)
+    share_snapshots
+}
+
+share_snapshots() {
     on a 'echo letter >/archive/shared/letter; cairn snapshot create first /archive'
     follow a Snapshots
 }
@@ -177,7 +182,7 @@ disable_all() {
 
 start_single_gateway() {
     local protocol
-    on a 'systemctl disable --now smbd'
+    on a "systemctl disable --now smbd ${BOOTSTRAPPED:+nmbd nfs-ganesha}"
     follow a Mount smb
     for protocol in "${protocols[@]}"; do follow a Start "$protocol"; done
     on a 'groupadd team; usermod -aG team alice; smbpasswd -s -a alice
