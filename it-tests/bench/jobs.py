@@ -67,5 +67,16 @@ class Jobs:
         """One mount goes on writing, while the other one reads what the first has written in `two_write`."""
         return together(lambda: self.write(self.here / "c"), lambda: self.read(self.there / "a"))
 
+    def create_with_pauses(self, directory: Path, prefix: str) -> int:
+        def step(nr: int) -> None:
+            (directory / f"{prefix}{nr}").write_bytes(PIECE[:4000])
+            if nr % 20 == 0:
+                time.sleep(0.004)
+        return self.repeat(step)
+
+    def two_pause(self) -> int:
+        """As `two_create`, but each program pauses briefly now and then, as for its source's disk."""
+        return together(lambda: self.create_with_pauses(self.here, "f"), lambda: self.create_with_pauses(self.there, "g"))
+
     def two_create(self) -> int:
         return together(lambda: self.create(self.here, "d"), lambda: self.create(self.there, "e"))

@@ -17,7 +17,7 @@ import time
 import urllib.request
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
@@ -29,7 +29,7 @@ TURNS = ["create stat readdir setxattr rename unlink", "mkdir rmdir", "smallwrit
          "randread4k randwrite4k", "smallunlink", "fsync"]
 PHASES = " ".join(TURNS).split()
 JOBS = ["sqlite", "appends"]
-JOBS_OF_TWO = ["two_write", "write_read", "two_create"]
+JOBS_OF_TWO = ["two_write", "write_read", "two_create", "two_pause"]
 # Each of these rows makes the files for the listed ones.
 SUPPLIES = {"rename": ["unlink"], "create": ["stat", "readdir", "setxattr", "rename"], "mkdir": ["rmdir"], "two_write": ["write_read"],
             "smallwrite": ["smallread", "smallcold", "smallunlink"], "seqwrite": ["seqread", "randread4k", "randwrite4k"]}
@@ -75,6 +75,16 @@ class Column:
         pids = [json.loads((state / "running.json").read_text())["pid"] for state in self.nodes()]
         stats = [Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split() for pid in pids]
         return [(int(stat[11]) + int(stat[12])) / os.sysconf("SC_CLK_TCK") for stat in stats]
+
+    def node_wake_ups(self) -> list[Counter]:
+        """By thread, because a thread that ends takes its count along."""
+        nodes = []
+        for state in self.nodes():
+            nodes.append(Counter())
+            for thread in Path(f"/proc/{json.loads((state / 'running.json').read_text())['pid']}/task").iterdir():
+                with suppress(FileNotFoundError, ProcessLookupError):
+                    nodes[-1][thread] = int((thread / "status").read_text().partition("\nvoluntary_ctxt_switches:")[2].split()[0])
+        return nodes
 
     def node_counts(self) -> Counter:
         counts = Counter()
@@ -247,12 +257,14 @@ def print_tables(columns: list[Column]) -> None:
 
 
 def print_idle(columns: list[Column]) -> None:
-    print("\npercent of a core that each idle node takes", flush=True)
+    print("\npercent of a core that each idle node takes, and its wake-ups a second", flush=True)
     time.sleep(REST_SECONDS)
     before = [column.node_cpu_seconds() for column in columns]
+    woken = [column.node_wake_ups() for column in columns]
     time.sleep(IDLE_SECONDS)
-    for column, earlier in zip(columns, before):
-        print(column.name.ljust(18), *(f"{100 * (now - then) / IDLE_SECONDS:5.1f}" for then, now in zip(earlier, column.node_cpu_seconds())))
+    for column, earlier, wake_ups in zip(columns, before, woken):
+        print(column.name.ljust(18), *(f"{100 * (now - then) / IDLE_SECONDS:5.1f}" for then, now in zip(earlier, column.node_cpu_seconds())),
+              *(f"{(now - then).total() / IDLE_SECONDS:5.0f}" for then, now in zip(wake_ups, column.node_wake_ups())))
 
 
 def main() -> None:
