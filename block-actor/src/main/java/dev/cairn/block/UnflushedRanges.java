@@ -2,6 +2,7 @@ package dev.cairn.block;
 
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Optional;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
@@ -54,8 +55,8 @@ final class UnflushedRanges {
         var flush = flushes.remove(entry);
         if (flush != null && hasSucceeded) {
             byRid.entrySet().removeIf(user -> (flush.isWhole || user.getKey() == rid) && user.getValue().lastWriteNr <= flush.lastWriteNr);
-        } else if (entry.call().operation() instanceof DeviceOperation.Write && rangeAfter(entry.call()) instanceof Extent blocks) {
-            byRid.put(rid, new Range(blocks, ++lastWriteNr));
+        } else if (entry.call().operation() instanceof DeviceOperation.Write) {
+            Optional.ofNullable(rangeAfter(entry.call())).ifPresent(blocks -> byRid.put(rid, new Range(blocks, ++lastWriteNr)));
         }
     }
 }
