@@ -2,7 +2,7 @@
 # Counts the seeks of all disks while a cluster's member reads trees of small files that are not cached. Each tree has 1 500 files of 1 to
 # 21 kB, a hundred in each directory. Each machine has written some trees, so the member has a replica of only some.
 #
-#   DISK_MBPS=200 member-cold.sh disks        three-machines.sh explains the argument
+#   member-cold.sh disks        three-machines.sh explains the argument
 # shellcheck source=/dev/null disable=SC2154
 . "$(dirname "$0")/three-machines.sh"
 

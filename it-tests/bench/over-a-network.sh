@@ -43,6 +43,7 @@ stop_moosefs() { on a mfschunkserver -c "$work/chunks/cfg" stop; on a mfsmaster 
 mount_anew() { if mountpoint -q mnt; then logged "detach_$kind"; fi; logged "attach_$kind"; }
 join() { # MACHINE ADDRESS
     ip netns add "far$1$$" && ip link set "f$1$$" netns "far$1$$" &&
+        on "$1" sysctl -qw net.ipv4.tcp_{w,r}mem="4096 131072 67108864" &&    # The default of 4 MiB would cap a stream at a long round trip.
         on "$1" sh -ec "ip link set lo up; ip addr add $2/24 dev f$1$$; ip link set f$1$$ mtu 60000 txqueuelen 2000 up"
 }
 declare -A first_ms
