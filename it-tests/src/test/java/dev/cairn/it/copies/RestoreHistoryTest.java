@@ -12,7 +12,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 @Tag("background")
 @Tag("slow")
 class RestoreHistoryTest {
-    private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 3000 : 12);
+    private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 3000 : 24);
 
     private final Seeds seeds = new Seeds(RestoreHistory::new);
 
