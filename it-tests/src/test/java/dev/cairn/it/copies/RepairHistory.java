@@ -10,6 +10,7 @@ import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
 import dev.cairn.replication.planner.Spread;
@@ -17,6 +18,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.IntSupplier;
@@ -261,6 +263,23 @@ final class RepairHistory extends ClusterHistory {
             scrub();
             bringAllBack();
             awaitRepair("repair does not end", this::isAtRest);
+        }
+    }
+
+    void scrubWithoutALostDisk() {
+        var lost = ownedDisks().getLast();
+        pull(lost);
+        await("the disk does not go out", () -> device(lost).getOut());
+        order(ManageCopies.newBuilder().addReplaced(device(lost).getNr()));
+        await("the disk is not declared lost", () -> Availability.isDeclaredLost(device(lost)));
+        var mount = original.running().getFirst().mount;
+        for (var disk : disks.stream().filter(this::works).toList()) {
+            var isComplete = new CompletableFuture<Boolean>();
+            mount.spawn(() -> isComplete.complete(mount.scrubber.scrub(device(disk).getNr())));
+            if (!within(20 * SECOND, isComplete::isDone)) {
+                throw new Violation(Kind.STUCK, "the scrub of " + disk + " waits for a lost disk");
+            }
+            count(isComplete.join() ? "complete passes" : "incomplete passes");
         }
     }
 

@@ -51,6 +51,11 @@ class RepairHistoryTest {
         assertThat(play(ONE_MACHINE, new Code(2, 2), RepairHistory::scrubWithoutEachDisk)).containsKey("degraded scrubs");
     }
 
+    @Test
+    void a_pass_does_not_wait_for_the_fragments_of_a_disk_that_is_declared_lost() {
+        assertThat(play(ONE_MACHINE, new Code(2, 2), RepairHistory::scrubWithoutALostDisk)).containsKey("incomplete passes");
+    }
+
     @ParameterizedTest
     @ValueSource(strings = {"2+1", "2"})
     void an_old_image_heals_rot_before_it_is_overwritten(String code) {

@@ -15,6 +15,7 @@ import dev.cairn.maintenance.scrub.Window.OfRun;
 import dev.cairn.maintenance.scrub.Window.Piece;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.Swept;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.transaction.Errno;
 import java.lang.foreign.MemorySegment;
@@ -140,9 +141,15 @@ final class WindowReader {
         long nowNanos = live.nowNanos();
         boolean waits = false;
         for (var copy : out) {
-            waits |= isOwn(copy) || nowNanos - outSinceNanos.computeIfAbsent(copy.device(), _ -> nowNanos) < PATIENCE.toNanos();
+            long outNanos = nowNanos - outSinceNanos.computeIfAbsent(copy.device(), _ -> nowNanos);
+            waits |= isOwn(copy) || (outNanos < PATIENCE.toNanos() && isExpectedBack(copy));
         }
         return waits && !skips;
+    }
+
+    /// Otherwise each verification of a replacement would wait for the disk that it replaces.
+    private boolean isExpectedBack(Copy copy) {
+        return !live.map(map -> map.device(copy.device()) != null && Availability.isDeclaredLost(map.device(copy.device())));
     }
 
     private boolean isOwn(Copy copy) {
