@@ -258,6 +258,7 @@ final class Operations {
             case LOCK -> {
                 var lock = transactions.locks.get(lacking.lockId);
                 waitingForLock.computeIfAbsent(lock, _ -> new ArrayList<>()).add(waiter);
+                if (lock.revoked && lock.held == LockMode.WRITE) lock.holdTime.neededDuringHandOver();
                 acquire(lock, lacking.lockMode);
                 if (lacking.lockMode == LockMode.READ) lacking.locksAhead.addAll(transactions.locks.ahead.take(lock.id));
                 for (long id : lacking.locksAhead) {

@@ -24,14 +24,25 @@ public final class HoldTime {
     /// Negative while the lock has never been granted, such as one that came with inode numbers.
     private long waitedNanos = -1;
     private long usedAtNanos;
+    private boolean isCutShort;
+    private boolean followsCutTurn;
+
+    /// The writer's pause was shorter than a hand-over, and it was not waiting for the other machine. So its next turn outlasts such a
+    /// pause. Otherwise short turns would sustain themselves, because each makes the other mount's wait short.
+    public void neededDuringHandOver() {
+        isCutShort = true;
+    }
 
     public void asked(long nowNanos) {
         askedAtNanos = nowNanos;
     }
 
-    void granted(long nowNanos) {
+    void granted(boolean mayWrite, long nowNanos) {
         waitedNanos = Math.clamp(nowNanos - askedAtNanos, 0, HOLD_NANOS_MAX);
         grantedAtNanos = nowNanos;
+        // A create looks its name up first, so a grant for reading may come between two turns.
+        followsCutTurn = isCutShort && mayWrite;
+        isCutShort &= !mayWrite;
         postponedNanos = 0;
         usedAtNanos = nowNanos;
     }
@@ -54,7 +65,7 @@ public final class HoldTime {
     /// How long the lock stays without a further use. It has to go unless that is positive.
     public Duration remaining(long nowNanos) {
         long holdNanos = Math.clamp(HOLD_PER_WAIT * waitedNanos, HOLD_NANOS_MIN, HOLD_NANOS_MAX);
-        long idleNanos = hasWaitedLong() ? IDLE_NANOS_MAX : Math.max(waitedNanos / WAIT_PER_IDLE, IDLE_NANOS_MIN);
+        long idleNanos = hasWaitedLong() || followsCutTurn ? IDLE_NANOS_MAX : Math.max(waitedNanos / WAIT_PER_IDLE, IDLE_NANOS_MIN);
         long heldNanos = nowNanos - grantedAtNanos - postponedNanos;
         return waitedNanos < 0 ? Duration.ZERO
                 : Duration.ofNanos(Math.min(holdNanos - heldNanos, idleNanos - (nowNanos - usedAtNanos)));

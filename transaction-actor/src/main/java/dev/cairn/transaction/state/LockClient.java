@@ -90,7 +90,7 @@ public final class LockClient {
         if (grant.getSeq() <= lock.seq) return lock.held != null;
         lock.held = mode;
         lock.seq = grant.getSeq();
-        lock.holdTime.granted(nowNanos);
+        lock.holdTime.granted(mode == LockMode.WRITE, nowNanos);
         return true;
     }
 

@@ -11,7 +11,7 @@ class HoldTimeTest {
     private static long heldMillis(long waitedMillis, int calls) {
         var time = new HoldTime();
         time.asked(-waitedMillis * MILLI);
-        time.granted(0);
+        time.granted(true, 0);
         long millis = 0;
         for (; time.remaining(millis * MILLI).isPositive(); millis++) {
             if (millis < calls) {
@@ -42,11 +42,24 @@ class HoldTimeTest {
     void a_lock_outlasts_the_wait_for_the_next_one_but_not_endless_such_waits() {
         var time = new HoldTime();
         time.asked(-200 * MILLI);
-        time.granted(0);
+        time.granted(true, 0);
         time.postpone(300 * MILLI);
         assertThat(time.remaining(305 * MILLI)).isPositive();
         time.postpone(700 * MILLI);
         assertThat(time.remaining(700 * MILLI)).isZero();
+    }
+
+    @Test
+    void after_a_turn_that_was_cut_short_only_the_next_turn_of_writing_outlasts_a_pause() {
+        var time = new HoldTime();
+        time.neededDuringHandOver();
+        time.asked(-15 * MILLI);
+        time.granted(false, 0);
+        assertThat(time.remaining(4 * MILLI)).as("a reader").isNegative();
+        time.granted(true, 0);
+        assertThat(time.remaining(4 * MILLI)).isPositive();
+        time.granted(true, 0);
+        assertThat(time.remaining(4 * MILLI)).as("a program that waits for the other machine").isNegative();
     }
 
     @Test
