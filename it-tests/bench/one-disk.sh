@@ -14,7 +14,8 @@ fi
 trap 'stop; losetup -d "$loop"; sleep 1; umount "$work/disk"; rm -rf --one-file-system "$work"' EXIT
 slow_down() {
     stop; "$work/harddisk" "$work/image" "$work/disk"; losetup -d "$loop"
-    loop=$(losetup -f --show --direct-io=on "$work/disk/disk"); start
+    loop=$(losetup -f --show --direct-io=on "$work/disk/disk")
+    echo 1 >"/sys/block/${loop#/dev/}/queue/rotational"; start
 }
 counts() { echo "$(awk '{print $6, $10}' "$work/disk/counts") $(date +%s%N)"; }
 # NAME COMMAND...: runs the command with empty caches.

@@ -39,6 +39,7 @@ for n in 0 1 2 3 4 5 6; do
     mkdir "$work/disk$n"
     [ "$limit" = disks ] && "$work/harddisk" "$disk" "$work/disk$n" && disk=$work/disk$n/disk
     loops+=("$(losetup -f --show --direct-io=on "$disk")")
+    [ "$limit" != disks ] || echo 1 >"/sys/block/${loops[n]#/dev/}/queue/rotational"
 done
 ip netns add "$space-switch"
 ip -n "$space-switch" link add name switch up type bridge

@@ -3,6 +3,7 @@ package dev.cairn.block;
 import dev.cairn.linux.DiskCalls;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.PageCache;
+import dev.cairn.proto.VolumeDevice.Medium;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Path;
@@ -41,6 +42,7 @@ public final class LocalDevice implements BlockDevice {
     private final int errorFd;
     /// For reads past the page cache. Negative for a device that has no direct I/O, or no cache.
     private final int directFd;
+    private final boolean isHardDisk;
     private final Libc.Stat stat;
     private final long bytes;
     /// Other nodes have it open, too.
@@ -72,6 +74,7 @@ public final class LocalDevice implements BlockDevice {
         this.fd = fd;
         this.blockBytes = blockBytes;
         stat = opened.stat();
+        isHardDisk = DiskIdentity.medium(Path.of(name)) == Medium.HDD;
         shared = mode == Mode.SHARED;
         DeviceLock.take(name, fd, stat, mode == Mode.READ_WRITE);
         if (mode == Mode.READ_WRITE) hearOfEarlierWrites();
@@ -81,11 +84,13 @@ public final class LocalDevice implements BlockDevice {
         if (shared) checkShareable();
         writeBackFd = mode == Mode.READ_WRITE ? Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_CLOEXEC) : -1;
         errorFd = writeBackFd < 0 ? writeBackFd : Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_CLOEXEC);
-        if (mode == Mode.READ_WRITE && errorFd < 0) {
-            if (writeBackFd >= 0) Libc.close(writeBackFd);
-            throw new DeviceException(name + ": cannot be opened again through /proc/self/fd: " + Libc.reason(-errorFd));
-        }
         directFd = shared ? -1 : Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_CLOEXEC);
+        // Only EINVAL means that there is no direct I/O. After another error, scrubs would read the cache in the disk's place.
+        int answer = mode == Mode.READ_WRITE && errorFd < 0 ? errorFd : shared || directFd == -Libc.EINVAL ? 0 : directFd;
+        if (answer < 0) {
+            closeFurtherDescriptors();
+            throw new DeviceException(name + ": cannot be opened again through /proc/self/fd: " + Libc.reason(-answer));
+        }
     }
 
     /// Opens and locks a device in its whole length, without looking at labels; a volume's pair is opened by [VolumeDevices].
@@ -230,8 +235,9 @@ public final class LocalDevice implements BlockDevice {
 
     /// Such a read of file data bypasses the page cache, because the mount caches the same bytes. Linux first writes the range's dirty
     /// pages back, so the read finds every earlier write. A link's frame is not aligned, so other machines go on sharing this cache.
+    /// A hard disk is slower than the copy that this saves, and would seek between reads that the threads have reordered.
     private boolean isColdStream(long offset, MemorySegment into) throws DeviceException {
-        if (directFd < 0 || blockBytes != DeviceLabel.DATA_BLOCK_BYTES || IoPriority.of(into.byteSize()) != IoPriority.STREAM
+        if (directFd < 0 || isHardDisk || blockBytes != DeviceLabel.DATA_BLOCK_BYTES || IoPriority.of(into.byteSize()) != IoPriority.STREAM
                 || !DirectTransfer.isAligned(offset, into)) return false;
         enter();
         try {
@@ -484,11 +490,15 @@ public final class LocalDevice implements BlockDevice {
     // A call that comes too late enters and leaves once more and finds CLOSED again: the descriptor goes only once.
     private void release() {
         if (released.getAndSet(true)) return;
+        closeFurtherDescriptors();
+        int answer = Libc.close(fd);
+        if (answer < 0) LOG.warn("{}: close: {}", name, Libc.reason(-answer));
+    }
+
+    private void closeFurtherDescriptors() {
         if (writeBackFd >= 0) Libc.close(writeBackFd);
         if (errorFd >= 0) Libc.close(errorFd);
         if (directFd >= 0) Libc.close(directFd);
-        int answer = Libc.close(fd);
-        if (answer < 0) LOG.warn("{}: close: {}", name, Libc.reason(-answer));
     }
 
     @Override

@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.linux.ChildProcess;
 import dev.cairn.linux.Libc;
+import dev.cairn.linux.PageCache;
 import java.io.RandomAccessFile;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
@@ -28,6 +29,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /// Real block devices (loop devices), beside udev and other programs that open them.
 @Timeout(90)
@@ -52,6 +55,11 @@ class DiskTest {
         disk = Path.of(Files.readString(dir.resolve("out")).strip());
     }
 
+    /// A loop device inherits this flag from the disk of its file whenever it is attached.
+    private void setRotational(boolean rotates) throws Exception {
+        Files.writeString(Path.of("/sys/block").resolve(disk.getFileName()).resolve("queue/rotational"), rotates ? "1" : "0");
+    }
+
     @AfterEach
     void detach() throws Exception {
         if (disk != null) {
@@ -74,6 +82,21 @@ class DiskTest {
             try (var _ = LocalDevice.open(disk, READ_WRITE, 4096)) {
                 assertThat(ChildProcess.run(List.of("blockdev", "--getbsz", disk.toString()), within).output()).isEqualTo("4096\n");
             }
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void a_cold_stream_goes_through_the_cache_only_on_a_hard_disk(boolean rotates) throws Exception {
+        attach(512);
+        setRotational(rotates);
+        int fd = Libc.open(disk.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        try (var device = LocalDevice.open(disk, READ_WRITE, 4096); var arena = Arena.ofConfined()) {
+            var read = new DeviceOperation.Read(5 << 20, arena.allocate(1 << 20, 4096), false);
+            device.serve(new DeviceCall(new DeviceUser(1, 1), read, Duration.ZERO));
+            assertThat(PageCache.lacksAny(fd, 5 << 20, 1 << 20)).isEqualTo(!rotates);
+        } finally {
+            Libc.close(fd);
         }
     }
 
@@ -219,6 +242,7 @@ class DiskTest {
     @Test
     void a_cold_stream_bypasses_the_page_cache_and_still_finds_a_buffered_write() throws Exception {
         attach(512);
+        setRotational(false);
         var expected = new byte[1 << 20];
         new SplittableRandom(1).nextBytes(expected);
         TestFiles.put(dir.resolve("image"), 4 << 20, expected);

@@ -235,7 +235,7 @@ final class Training {
         Files.delete(dir);
     }
 
-    /// Without this, a node's first gigabytes would move at half the speed, while the JVM compiles.
+    /// Without this, a node's first gigabytes would wait for the JVM's compilers.
     private void useStreams(Path reader, List<Path> images) throws IOException {
         var piece = ByteBuffer.allocateDirect(1 << 20);
         try (var file = FileChannel.open(mount.resolve("stream"), StandardOpenOption.CREATE, StandardOpenOption.WRITE)) {
