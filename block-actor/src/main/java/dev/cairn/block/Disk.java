@@ -139,8 +139,9 @@ public final class Disk implements AutoCloseable {
     private DeviceLabel readLabel() throws DeviceException {
         var far = survivingLabel();
         if (far.isEmpty() && hasLostLabel()) {
-            throw new DeviceException(file.name() + ": carries no Cairn label that can be read; check the path. If it is right and the "
-                    + "disk still has its data, stop the node, and rebuild the label with 'cairn recover --state STATE DISK...'");
+            throw new DeviceException(file.name() + ": carries no Cairn label that can be read; check the path, and the kernel's log. "
+                    + "Replace a disk with I/O errors. If the disk works and "
+                    + "still has its data, stop the node, and rebuild the label with 'cairn recover --state STATE DISK...'");
         }
         if (far.isEmpty()) {
             Signatures.requireNoneBesideLabel(file, "the disk then comes back, and its copies are verified");

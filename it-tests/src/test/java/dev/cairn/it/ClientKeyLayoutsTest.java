@@ -126,6 +126,15 @@ class ClientKeyLayoutsTest {
     }
 
     @Test
+    void a_client_plans_no_disk_that_it_cannot_take() throws IOException {
+        a.found("--device", a.disk("disk", 256 << 20));
+        mountReader(List.of(a));
+        var disk = a.disk("spare", 512 << 20);
+        Scratch.refused(reader.cairn("device", "add", "--dry-run", disk, reader.mount), "no machine of the cluster");
+        Scratch.refused(reader.cairn("device", "replace", "--dry-run", "0", disk, reader.mount), "no machine of the cluster");
+    }
+
+    @Test
     void reading_moves_the_access_time_by_which_a_tier_releases() throws IOException {
         a.found("--device", a.disk("disk", 256 << 20));
         mountReader(List.of(a));

@@ -63,7 +63,7 @@ class DeviceCommandsTest {
             TestVolume.shell("cd '%s' && fallocate -l 200M large && sync large".formatted(dir)).orFail();
             Scratch.refused(cairn("device", "replace", first, small, dir), "would not fit");
             Files.delete(dir.resolve("large"));
-            Scratch.refused(cairn("device", "replace", "--dry-run", first, second, dir), "is a disk of this node already");
+            Scratch.refused(cairn("device", "replace", "--dry-run", first, second, dir), "is a disk of this node already", "device list");
             Scratch.refused(cairn("copies", "--rate", "50", dir), "give a unit");
             assertThat(cairn("device", "add", "--dry-run", small, dir).orFail().out()).contains(SIZE);
             cairn("mkfs", "--dry-run", "-A", "-Q", "0,127.0.0.1", third, small).orFail();

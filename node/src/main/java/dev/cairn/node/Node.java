@@ -373,7 +373,9 @@ final class Node implements ManagedNode, AutoCloseable {
         var open = volume;
         if (open == null || open.lostSlot().isEmpty()) (open == null ? config : open.config).slot().ifPresent(report::setSlot);
         if (open == null) {
-            var early = new ArrayList<>(List.of(starting("it is opening its devices and journal")));
+            var step = config.volume() instanceof NodeConfig.Served ? "it is connecting to its cluster"
+                    : "it is opening its devices and journal";
+            var early = new ArrayList<>(List.of(starting(step)));
             early.addAll(crashes.conditions());
             return new NodeStatus(advice().complete(NodeStatus.of(report.setServer("not started yet"), early).report().toBuilder()).build());
         }

@@ -52,7 +52,7 @@ public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt ser
         var outside = slots.stream().filter(slot -> !slot.up).map(Slot::slot).filter(slot -> !silent.contains(slot)).toList();
         var parts = new ArrayList<String>();
         if (!silent.isEmpty()) parts.add("missing: " + named(silent));
-        if (!outside.isEmpty()) parts.add(named(outside) + (outside.size() == 1 ? " runs, but is" : " run, but are") + " not joined with this slot yet");
+        if (!outside.isEmpty()) parts.add(named(outside) + (outside.size() == 1 ? " runs, but is" : " run, but are") + " not joined with this node yet");
         if (parts.isEmpty()) return Optional.empty();
         boolean served = slots.stream().anyMatch(slot -> slot.up && server.equals(OptionalInt.of(slot.slot.nr())));
         var meaning = hasMajority() ? served ? "The volume is served without it" : "The others choose a server among them"

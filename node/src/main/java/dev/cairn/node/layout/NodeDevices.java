@@ -37,6 +37,8 @@ import java.util.concurrent.TimeUnit;
 /// The volume's devices as a node has them: what their label says, the one way to each, and how they are. The subclasses hold all that
 /// differs between the layouts, and [#open] chooses one.
 public abstract class NodeDevices implements AutoCloseable {
+    public static final String NO_MEMBER = "this node is no machine of the cluster; run the command on one that is";
+
     /// Ends the message of a refused restart.
     public static final String BY_UNMOUNTING = "; stop and start the node instead";
     /// A device that has worked without a failure for this long counts as well again.
@@ -135,7 +137,7 @@ public abstract class NodeDevices implements AutoCloseable {
 
     /// For the orders that need a machine with disks of its own.
     public OwnedDevices member() {
-        throw new QuorumException("this node is no machine of the cluster; run the command on one that is");
+        throw new QuorumException(NO_MEMBER);
     }
 
     /// Gives the conversion from format 1 all room that the metadata device has.

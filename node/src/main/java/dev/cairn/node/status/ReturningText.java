@@ -24,7 +24,7 @@ public final class ReturningText {
                     .formatted(Bytes.human(returning.getConversionBytes())));
         }
         if (space.getData().getHeld() > 0) {
-            clauses.add("mounts hold %s for their next writes, until another mount runs short or they are unmounted"
+            clauses.add("mounts hold %s for their next writes, and keep only a small part when another mount runs short"
                     .formatted(Bytes.human(space.getData().getHeld() * space.getData().getBlockBytes())));
         }
         return clauses;

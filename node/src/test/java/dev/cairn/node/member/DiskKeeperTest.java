@@ -203,6 +203,6 @@ class DiskKeeperTest {
         overwrite(Disk.BYTES_MIN - (1 << 20), new byte[1 << 20]);
         storeGeneration();
         keeper.reopen(PATIENCE);
-        assertThat(keeper.failure().orElseThrow()).contains("carries no Cairn label");
+        assertThat(keeper.failure().orElseThrow()).contains("carries no Cairn label", "Replace a disk with I/O errors");
     }
 }

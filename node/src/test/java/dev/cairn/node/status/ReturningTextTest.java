@@ -15,6 +15,6 @@ class ReturningTextTest {
         assertThat(ReturningText.clauses(space.build())).satisfiesExactly(
                 clause -> assertThat(clause).startsWith("compaction holds 2").endsWith("by 1970-01-02T00:00:00Z"),
                 clause -> assertThat(clause).startsWith("the conversion holds 3").contains("until its round"),
-                clause -> assertThat(clause).startsWith("mounts hold 1").contains("until another mount runs short"));
+                clause -> assertThat(clause).startsWith("mounts hold 1").contains("keep only a small part"));
     }
 }

@@ -11,6 +11,7 @@ import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.layout.NodeDevices;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.OrderReply;
@@ -79,6 +80,8 @@ final class DeviceCommand extends Cairn.Group {
             var copies = CopiesCommand.order(node, "do=list");
             if (!copies.getOwnDisks()) {
                 requireGrowablePair(node, disk);
+            } else if (isClient(new StateDirectory(Path.of(report.getState())))) {
+                throw new CommandFailure(NodeDevices.NO_MEMBER);
             }
             // The node holds the lock of its own disks. One that was emptied may be added again.
             var own = copies.getDevicesList().stream()
@@ -89,7 +92,7 @@ final class DeviceCommand extends Cairn.Group {
                     open.identify();
                 }
             } else if (own.stream().anyMatch(device -> device.getWhyOut().isEmpty()) && DiskSearch.uuid(path).isPresent()) {
-                throw new CommandFailure(path + ": is a disk of this node already");
+                throw new CommandFailure(path + ": is a disk of this node already; 'cairn device list DIR' shows a replacement's progress");
             }
             if (dryRun.wanted && copies.getOwnDisks() && DiskSearch.uuid(path).isPresent()) {
                 var _ = CopiesCommand.tryOrder(node, "do=try-add&path=" + URLEncoder.encode(path.toString(), StandardCharsets.UTF_8),
@@ -109,6 +112,10 @@ final class DeviceCommand extends Cairn.Group {
             }
             var path = URLEncoder.encode(environment().absolute(disk).toString(), StandardCharsets.UTF_8);
             return node.order("/disks?add=" + path, Duration.ofMinutes(2), VolumeDevice.newBuilder()).getNr();
+        }
+
+        private static boolean isClient(StateDirectory state) throws IOException {
+            return state.exists() && NodeConfig.load(state.config()).volume() instanceof NodeConfig.Served;
         }
 
         /// Returns the state directory of a pair that can take the disk.

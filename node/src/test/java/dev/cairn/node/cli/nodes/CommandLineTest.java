@@ -175,7 +175,7 @@ class CommandLineTest {
                 "mount      /mnt, serving over io-uring (rid 00bb)",
                 "metadata   1M free of 1M (used 0B, reserved 0B, held by mounts 0B)",
                 "data       7M free of 10M (used 1M, reserved 0B, held by mounts 2M)",
-                "returning  mounts hold 2M for their next writes, until another mount runs short or they are unmounted",
+                "returning  mounts hold 2M for their next writes, and keep only a small part when another mount runs short",
                 "metrics    http://127.0.0.1:99/metrics",
                 "problem    data-low: none left",
                 "           what to do: delete something");
