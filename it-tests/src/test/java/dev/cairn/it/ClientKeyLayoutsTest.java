@@ -130,7 +130,7 @@ class ClientKeyLayoutsTest {
         a.found("--device", a.disk("disk", 256 << 20));
         mountReader(List.of(a));
         var disk = a.disk("spare", 512 << 20);
-        Scratch.refused(reader.cairn("device", "add", "--dry-run", disk, reader.mount), "no machine of the cluster");
+        Scratch.refused(reader.cairn("device", "add", "--dry-run", disk, reader.mount), "no machine of the cluster", "attached there");
         Scratch.refused(reader.cairn("device", "replace", "--dry-run", "0", disk, reader.mount), "no machine of the cluster");
     }
 

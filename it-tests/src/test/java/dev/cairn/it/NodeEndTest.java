@@ -1,6 +1,7 @@
 package dev.cairn.it;
 
 import dev.cairn.linux.ProcFiles;
+import dev.cairn.node.config.ThisUser;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -38,6 +39,59 @@ class NodeEndTest {
                 $C down $T/mnt | grep 'everything is committed'
                 $C status $T/mnt | grep not-running
                 $C down $T 2>&1 | grep 'is not the mount point'
+                """);
+    }
+
+    @Test
+    void a_command_after_a_kill_lets_no_error_reach_a_gateway_and_ends_a_node_without_a_watchdog() throws IOException {
+        Assumptions.assumeTrue(ThisUser.isRoot(), "needs root");
+        run("C=" + ResidentCommands.script() + "\n" + """
+                # A thread that cannot end keeps the node's files open, as one that waits in the kernel does. The script returns at the abort.
+                cat >$T/kill.py <<'END'
+                import ctypes, os, signal, sys
+                node, mount = int(sys.argv[1]), sys.argv[2]
+                thread = min(int(task) for task in os.listdir(f"/proc/{node}/task") if int(task) != node)
+                SEIZE, TRACE_EXIT = 0x4206, 0x40
+                assert ctypes.CDLL(None).ptrace(*map(ctypes.c_long, (SEIZE, thread, 0, TRACE_EXIT))) == 0
+                os.kill(node, signal.SIGKILL)
+                try:
+                    while True: os.statvfs(mount)
+                except OSError:
+                    pass
+                END
+                start() {
+                    $C up --state $T/state -o gateway $T/mnt
+                    node=$($C status --json $T/mnt | python3 -c 'import json, sys; print(json.load(sys.stdin)["pid"])')
+                    watchdog=$(pgrep -P $node -f mount-watchdog)
+                }
+                kill_node() {
+                    python3 $T/kill.py $node $T/mnt &
+                    until grep -q '^State:.Z' /proc/$node/status; do kill -0 $!; sleep 0.05; done
+                }
+
+                start
+                python3 -c 'if True:
+                    import os, sys
+                    open("/proc/self/comm", "w").write("smbd")
+                    os.mkdir(sys.argv[1] + "/share")
+                    while True: os.statvfs(sys.argv[1])' $T/mnt &
+                gateway=$!
+                until [ -d $T/mnt/share ]; do kill -0 $gateway; sleep 0.05; done
+                kill -STOP $watchdog
+                kill_node
+                # The watchdog looks once a second. This is its longest delay.
+                (sleep 1; kill -CONT $watchdog) &
+                $C down --state $T/state
+                code=0
+                wait $gateway || code=$?
+                [ $code = 137 ]
+
+                start
+                kill -STOP $watchdog
+                kill_node
+                $C down --state $T/state
+                kill -KILL $watchdog
+                if grep $T/mnt /proc/mounts; then exit 1; fi
                 """);
     }
 

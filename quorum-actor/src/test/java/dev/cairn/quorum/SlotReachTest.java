@@ -78,7 +78,8 @@ class SlotReachTest {
     void aSlotThatIsStartingDoesNotCallRunningOnesMissing() {
         var status = status(after(1, Map.of(1, reaches(2), 2, reaches(1))), Set.of(), Set.of());
         assertThat(status.silent()).isEmpty();
-        assertThat(status.waitsFor().orElseThrow()).doesNotContain("missing").endsWith("continues when it has joined them");
+        assertThat(status.waitsFor().orElseThrow()).doesNotContain("missing").contains("run, but are not joined with this node yet")
+                .endsWith("continues when it has joined them");
     }
 
     @Test

@@ -81,7 +81,7 @@ final class DeviceCommand extends Cairn.Group {
             if (!copies.getOwnDisks()) {
                 requireGrowablePair(node, disk);
             } else if (isClient(new StateDirectory(Path.of(report.getState())))) {
-                throw new CommandFailure(NodeDevices.NO_MEMBER);
+                throw new CommandFailure(NodeDevices.NO_MEMBER + ", with a disk that is attached there");
             }
             // The node holds the lock of its own disks. One that was emptied may be added again.
             var own = copies.getDevicesList().stream()

@@ -38,8 +38,9 @@ final class StaleMounts {
     /// The same for one node, if it hangs.
     static void release(Environment environment, StateDirectory state, List<NodeConfig.Mount> mounts, Progress progress) {
         if (!state.killedNodeHangs()) return;
+        // The watchdog kills the gateways before it aborts the mount. After an earlier abort, they would send their clients errors.
+        if (progress.await(WATCHDOG_WITHIN, () -> "waiting for the killed node to end", () -> !state.nodeAlive())) return;
         if (!ThisUser.isRoot()) {
-            if (progress.await(WATCHDOG_WITHIN, () -> "waiting for the killed node to end", () -> !state.nodeAlive())) return;
             for (var mount : mounts) environment.err().printf("cairn: the node of %1$s was killed and cannot end; as root: umount -f %1$s%n", mount.dir());
             return;
         }
