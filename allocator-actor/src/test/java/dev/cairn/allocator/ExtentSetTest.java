@@ -15,6 +15,7 @@ import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -88,6 +89,7 @@ class ExtentSetTest {
     }
 
     /// Any history of changes and takes does what a plain set of bits would do.
+    @Tag("slow")
     @ParameterizedTest
     @MethodSource("seeds")
     void behaves_like_a_set_of_bits(int seed) {
@@ -159,6 +161,7 @@ class ExtentSetTest {
 
     /// Enough extents for several groups of leaves, spread unevenly, so that searches begin at wrong places: the set grows in
     /// random order, is shaken, and is emptied again, which splits and joins all that there is to split and join.
+    @Tag("slow")
     @RepeatedTest(3)
     void large_sets_are_what_a_sorted_map_is(RepetitionInfo run) {
         var random = new SplittableRandom(run.getCurrentRepetition());

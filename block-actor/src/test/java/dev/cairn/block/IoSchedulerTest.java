@@ -276,6 +276,7 @@ class IoSchedulerTest {
         assertThat(scattered.longestMillis).isLessThan(600);
     }
 
+    @Tag("slow")
     @RepeatedTest(SEEDS)
     void background_work_has_an_idle_disk_for_itself_and_a_fifth_beside_a_stream() {
         var background = random.nextBoolean() ? reader(BACKGROUND) : writer(BACKGROUND);
@@ -457,6 +458,7 @@ class IoSchedulerTest {
         assertThat(reads.longestMillis).as("two round trips and a call").isLessThan(300);
     }
 
+    @Tag("slow")
     @RepeatedTest(SEEDS)
     void links_from_100_mbit_to_25_gbit_stay_full_and_short(RepetitionInfo run) {
         isLink = true;

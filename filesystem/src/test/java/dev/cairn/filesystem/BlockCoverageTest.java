@@ -7,6 +7,7 @@ import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.Extent;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class BlockCoverageTest {
@@ -33,6 +34,7 @@ class BlockCoverageTest {
         }
     }
 
+    @Tag("slow")
     @Test
     void oneBlockIsFoundAmongMillionsOfExtentsOfAFullPetabyte() {
         long extents = 1L << 23;

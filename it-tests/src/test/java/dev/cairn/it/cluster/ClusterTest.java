@@ -23,6 +23,13 @@ import org.junit.jupiter.api.Test;
 class ClusterTest {
     private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 500_000 : 60);
 
+    /// The quick set plays the first few histories of the next test.
+    @Test
+    void the_first_histories_are_explained() {
+        TestSeeds.chosenOr(1, 10).forEach(seed -> play(seed, Omission.NONE, false));
+    }
+
+    @Tag("slow")
     @Tag("simulation")
     @Test
     void every_answer_is_explained_by_one_order_of_all_calls() {

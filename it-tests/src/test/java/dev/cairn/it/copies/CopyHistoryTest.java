@@ -15,6 +15,13 @@ class CopyHistoryTest {
 
     private final Seeds seeds = new Seeds(History::new);
 
+    /// The quick set plays the first few histories of the next test.
+    @Test
+    void the_first_histories_are_sound() {
+        assertThat(seeds.assertSound(1, 15)).containsKeys("jobs", "commits with reports");
+    }
+
+    @Tag("slow")
     @Tag("simulation")
     @Test
     void copies_hold_what_was_committed_and_are_repaired_whatever_fails() {

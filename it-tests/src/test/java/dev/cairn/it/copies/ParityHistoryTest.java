@@ -25,6 +25,13 @@ class ParityHistoryTest {
         assertThat(seeds.assertSound(1, last)).as("what the histories have met").containsKeys(met);
     }
 
+    /// The quick set plays the first few histories of the next test.
+    @Test
+    void the_first_histories_are_sound() {
+        assertThat(scripted.assertSound(1, 2)).containsKey("jobs");
+    }
+
+    @Tag("slow")
     @Tag("simulation")
     @Test
     void fragments_hold_what_was_committed_and_are_repaired_whatever_fails() {

@@ -35,17 +35,20 @@ class RepairHistoryTest {
                 .containsKeys("joins during an absence", "fsyncs without a machine");
     }
 
+    @Tag("slow")
     @Test
     void a_removal_keeps_the_fragments_that_a_lost_disk_leaves_without_a_successor() {
         assertThat(play(THREE_MACHINES, new Code(4, 2), RepairHistory::loseADiskDuringARemoval)).doesNotContainKey("order refused");
     }
 
+    @Tag("slow")
     @ParameterizedTest
     @ValueSource(strings = {"4+2", "3"})
     void catching_up_spreads_no_rot(String code) {
         assertThat(play(THREE_MACHINES, Code.parse(code), RepairHistory::rotDuringAnAbsence)).containsKey("rotten copies");
     }
 
+    @Tag("slow")
     @Test
     void a_degraded_scrub_reports_rot() {
         assertThat(play(ONE_MACHINE, new Code(2, 2), RepairHistory::scrubWithoutEachDisk)).containsKey("degraded scrubs");
@@ -56,6 +59,7 @@ class RepairHistoryTest {
         assertThat(play(ONE_MACHINE, new Code(2, 2), RepairHistory::scrubWithoutALostDisk)).containsKey("incomplete passes");
     }
 
+    @Tag("slow")
     @ParameterizedTest
     @ValueSource(strings = {"2+1", "2"})
     void an_old_image_heals_rot_before_it_is_overwritten(String code) {

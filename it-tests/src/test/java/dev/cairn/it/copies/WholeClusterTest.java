@@ -50,6 +50,7 @@ class WholeClusterTest {
         }).assertSound(3, 3);
     }
 
+    @Tag("slow")
     @Test
     void a_seed_repeats_its_history() {
         seeds.assertRepeatable(2);

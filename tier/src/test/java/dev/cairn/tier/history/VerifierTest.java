@@ -16,6 +16,7 @@ import java.time.Instant;
 import java.util.Map;
 import java.util.SplittableRandom;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// What needs a large or a cold object, which the histories lack.
@@ -82,6 +83,7 @@ class VerifierTest {
         volume.makeSnapshot();
     }
 
+    @Tag("slow")
     @Test
     void a_changed_copy_of_a_snapshot_is_reported_until_it_is_put_back() throws IOException {
         releaseAndMakeSnapshot();

@@ -190,6 +190,7 @@ class LossModelTest {
         }
     }
 
+    @Tag("slow")
     @Tag("simulation")
     @Test
     void with_any_blocks_damaged_no_older_value_and_no_false_absence_is_returned() throws Exception {

@@ -15,6 +15,7 @@ import java.util.TreeMap;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class RunWriterTest {
@@ -144,6 +145,7 @@ class RunWriterTest {
     }
 
     /// 200 000 items of the size of directory entries: written, read one by one, walked, merged.
+    @Tag("slow")
     @Test
     void many_items() throws Exception {
         var volume = new Volume(4000);

@@ -11,6 +11,7 @@ import java.util.SplittableRandom;
 import java.util.TreeMap;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// The table beside a sorted map that knows of each key what it is and whether it was born here.
@@ -86,6 +87,7 @@ class ItemTableTest {
         assertThat(expected.hasNext()).isFalse();
     }
 
+    @Tag("slow")
     @RepeatedTest(60)
     void it_is_what_a_sorted_map_is_and_undone_attempts_leave_no_trace(RepetitionInfo run) {
         var random = new SplittableRandom(run.getCurrentRepetition());

@@ -304,6 +304,7 @@ class ReaderDeskTest extends ServerWithReader {
         return snapshot.clearMounts().addAllMounts(writers).build();
     }
 
+    @Tag("slow")
     @Test
     @Tag("simulation")
     void nothing_that_passes_the_filter_changes_the_volume_or_breaks_the_server() {

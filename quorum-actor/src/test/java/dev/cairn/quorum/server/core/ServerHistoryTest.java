@@ -55,6 +55,7 @@ class ServerHistoryTest {
         assertThat(volume.state.report().getMetadata().getUsed()).isLessThan(2 * volume.committed.size() + 50);
     }
 
+    @org.junit.jupiter.api.Tag("slow")
     @RepeatedTest(5)
     void a_volume_that_is_emptied_and_left_alone_merges_down_to_nothing(RepetitionInfo run) {
         var volume = new ScriptedMounts(run.getCurrentRepetition());
@@ -162,6 +163,7 @@ class ServerHistoryTest {
     }
 
     /// The histories above do meet what they are about.
+    @org.junit.jupiter.api.Tag("slow")
     @Test
     void histories_of_full_volumes_are_among_them() {
         int metadata = 0, data = 0, grants = 0;

@@ -110,6 +110,7 @@ class DiskJournalTest {
                 .map(replica -> replica.state().eventNr()).orElse(0L);
     }
 
+    @Tag("slow")
     @Tag("simulation")
     @ParameterizedTest(name = "{0} slots on {1}")
     @CsvSource({"1, aa", "3, abc"})

@@ -81,6 +81,7 @@ class DeviceFaultsTest {
         assertThat(volume.report().getFewestMachines()).isEqualTo(2);
     }
 
+    @Tag("slow")
     @ParameterizedTest
     @EnumSource(names = "NONE", mode = EnumSource.Mode.EXCLUDE)
     void a_disk_that_recovers_between_its_failures_stays(Fault fault) {

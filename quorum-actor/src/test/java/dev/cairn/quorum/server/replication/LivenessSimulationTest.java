@@ -46,6 +46,7 @@ class LivenessSimulationTest {
         });
     }
 
+    @Tag("slow")
     @Tag("simulation")
     @Test
     void exactlyOneSideOfALastingCutIsExpelledUntilItEnds() {

@@ -126,6 +126,7 @@ class ParityPlacementTest {
         volume.settle();
     }
 
+    @Tag("slow")
     @Test
     void three_machines_with_six_disks_of_16_tb_hold_189_tb() {
         make("aaaaaabbbbbbcccccc", 16 * TB, "4+2");
@@ -144,6 +145,7 @@ class ParityPlacementTest {
         a_volume_is_converted_at_99_percent_and_back(machines, from, to);
     }
 
+    @Tag("slow")
     @ParameterizedTest
     @CsvSource("aabbcc, 2, 4+2")
     void a_volume_is_converted_at_99_percent_and_back(String machines, String from, String to) {

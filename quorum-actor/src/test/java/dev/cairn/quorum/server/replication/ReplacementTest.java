@@ -17,6 +17,7 @@ import dev.cairn.replication.map.Copy;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// A disk is replaced while the copies on the others may be bad.
@@ -103,6 +104,7 @@ class ReplacementTest {
         return ended.build();
     }
 
+    @Tag("slow")
     @Test
     void a_rebuild_returns_to_a_bad_sector_last_blames_its_disk_and_is_complete_when_the_file_is_deleted() {
         replace();
