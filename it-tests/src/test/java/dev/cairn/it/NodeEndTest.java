@@ -46,7 +46,7 @@ class NodeEndTest {
     void a_command_after_a_kill_lets_no_error_reach_a_gateway_and_ends_a_node_without_a_watchdog() throws IOException {
         Assumptions.assumeTrue(ThisUser.isRoot(), "needs root");
         run("C=" + ResidentCommands.script() + "\n" + """
-                # A thread that cannot end keeps the node's files open, as one that waits in the kernel does. The script returns at the abort.
+                # The traced thread cannot end before the abort, and keeps the files of the node open.
                 cat >$T/kill.py <<'END'
                 import ctypes, os, signal, sys
                 node, mount = int(sys.argv[1]), sys.argv[2]
