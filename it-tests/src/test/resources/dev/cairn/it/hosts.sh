@@ -35,6 +35,8 @@ make_host() (    # HOST
     if [ -n "${BOOTSTRAPPED-}" ]; then
         cp -a "$BOOTSTRAPPED"/{etc,var} .
         echo "$1" >etc/hostname
+        # Debian 13 mounts a tmpfs on /tmp, which would hide the shared files of a checkout there.
+        ln -s /dev/null etc/systemd/system/tmp.mount
     else
         cp -a /etc/alternatives etc/
         find /etc -maxdepth 1 -name 'java*' -exec cp -a {} etc/ \;
