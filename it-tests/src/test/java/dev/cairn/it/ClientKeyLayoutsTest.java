@@ -131,6 +131,7 @@ class ClientKeyLayoutsTest {
         mountReader(List.of(a));
         var disk = a.disk("spare", 512 << 20);
         Scratch.refused(reader.cairn("device", "add", "--dry-run", disk, reader.mount), "no machine of the cluster", "attached there");
+        Scratch.refused(reader.cairn("device", "add", disk, reader.mount), "attached there", "cairn invite");
         Scratch.refused(reader.cairn("device", "replace", "--dry-run", "0", disk, reader.mount), "no machine of the cluster");
     }
 

@@ -84,7 +84,7 @@ class LastingKnowledgeTest {
 
     private static void startsAScrubForDamageThatWasNotListed(OwnedCluster.Machine server) {
         var findings = HexFormat.of().formatHex(ScrubFindings.newBuilder().setOtherPlaces(3).build().toByteArray());
-        assertThat(server.cairn("scrub", "status", server.mount).out()).contains("has not scrubbed", "shows the scrubs of all nodes");
+        assertThat(server.cairn("scrub", "status", server.mount).out()).contains("has not scrubbed", "the cluster's last scrub");
         TestVolume.shell("setfattr -n cairn.hide.findings.gone -v 0x%s '%s'".formatted(findings, server.mount)).orFail();
         Scratch.eventually(() -> assertThat(server.cairn("scrub", "status", server.mount).out()).contains("finished"));
         Scratch.eventually(() -> assertThat(server.status()).doesNotContain("damage-unlisted"));

@@ -80,8 +80,8 @@ final class DeviceCommand extends Cairn.Group {
             var copies = CopiesCommand.order(node, "do=list");
             if (!copies.getOwnDisks()) {
                 requireGrowablePair(node, disk);
-            } else if (isClient(new StateDirectory(Path.of(report.getState())))) {
-                throw new CommandFailure(NodeDevices.NO_MEMBER + ", with a disk that is attached there");
+            } else {
+                requireMember(node);
             }
             // The node holds the lock of its own disks. One that was emptied may be added again.
             var own = copies.getDevicesList().stream()
@@ -110,12 +110,17 @@ final class DeviceCommand extends Cairn.Group {
             if (!CopiesCommand.order(node, "do=list").getOwnDisks()) {
                 return addToPair(node, disk);
             }
+            requireMember(node);
             var path = URLEncoder.encode(environment().absolute(disk).toString(), StandardCharsets.UTF_8);
             return node.order("/disks?add=" + path, Duration.ofMinutes(2), VolumeDevice.newBuilder()).getNr();
         }
 
-        private static boolean isClient(StateDirectory state) throws IOException {
-            return state.exists() && NodeConfig.load(state.config()).volume() instanceof NodeConfig.Served;
+        private static void requireMember(NodeClient node) throws IOException {
+            var state = new StateDirectory(Path.of(node.status().report().getState()));
+            if (state.exists() && NodeConfig.load(state.config()).volume() instanceof NodeConfig.Served) {
+                throw new CommandFailure(NodeDevices.NO_MEMBER + ", with a disk that is attached there. For this machine to join with "
+                        + "its disk, run 'cairn invite' there");
+            }
         }
 
         /// Returns the state directory of a pair that can take the disk.

@@ -108,8 +108,8 @@ final class ScrubCommand extends Cairn.Group {
         var rate = report.getRateBytesPerSecond() == 0 ? "running"
                 : "running at up to " + Bytes.human(report.getRateBytesPerSecond()) + "/s";
         return switch (report.getState()) {
-            case NEVER_RUN, UNRECOGNIZED -> "this node has not scrubbed the volume; 'cairn status DIR' shows the scrubs of all nodes, "
-                    + "and 'cairn scrub start DIR' begins one";
+            case NEVER_RUN, UNRECOGNIZED -> "this node has not scrubbed the volume; 'cairn status DIR' shows the cluster's last scrub "
+                    + "and those that run, and 'cairn scrub start DIR' begins one";
             case RUNNING -> total == 0 ? rate + "; 'cairn scrub status DIR' shows the progress"
                     : "%s: %s, about %s left".formatted(rate, read, clock(report.getRemainingSeconds()));
             case STOPPED -> "stopped: " + read + "; 'cairn scrub start DIR' resumes";
