@@ -14,9 +14,9 @@ public record Crash(CrashRecord record) {
     /// The list of files begins this long before the last commit.
     private static final long LISTED_SEC = 60;
 
-    /// For a node that does not run. Empty after a clean stop.
+    /// Empty after a clean stop, and while a node runs, because a running node's record looks like that of a crash.
     public static Optional<Crash> of(StateDirectory state, RunningNodes nodes) {
-        return new Autopsy(state, nodes, Kernel.running()).find(false).map(Crash::new);
+        return state.nodeAlive() ? Optional.empty() : new Autopsy(state, nodes, Kernel.running()).find(false).map(Crash::new);
     }
 
     /// Follows a subject such as "the node".

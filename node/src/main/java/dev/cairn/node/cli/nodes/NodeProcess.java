@@ -274,7 +274,14 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
         }
     }
 
+    static String alreadyRuns(StateDirectory state) {
+        return "a node runs with the state in %s already: 'cairn status --state %s' says what it does"
+                .formatted(state.dir(), Advice.quote(state.dir()));
+    }
+
     private String whyItEnded(Process process) {
+        // Another command's node has taken the directory first.
+        if (process != null && state.nodeAlive()) return alreadyRuns(state);
         var log = " (its log: " + state.log() + ")";
         var failure = state.failure();
         if (failure.isPresent()) return advice().complete(failure.get()) + log;

@@ -102,8 +102,7 @@ final class StatusCommand extends StateCommand.Printing {
 
     private Condition whyStopped(StateDirectory state) {
         try {
-            var crash = state.exists() && !state.nodeAlive() ? Crash.of(state, RunningNodes.of(environment().variables()))
-                    : Optional.<Crash>empty();
+            var crash = state.exists() ? Crash.of(state, RunningNodes.of(environment().variables())) : Optional.<Crash>empty();
             return new HistoryFile(state).obstacle().orElseGet(() -> new Condition(Condition.Name.NOT_RUNNING,
                     whyNotRunning(state) + crash.map(found -> "; it " + found.what()).orElse(""),
                     crash.flatMap(Crash::prevention).map(how -> how + "; then ").orElse("") + howToStart(state)));
