@@ -130,6 +130,25 @@ class FollowedAdviceTest {
     }
 
     @Test
+    void aClientDoesNotTakeTheStateOfANodeWithDisks() throws IOException {
+        var address = "127.0.0.1:" + Scratch.freePort();
+        var plain = scratch.dir.resolve("plain");
+        cairn("up", "--state", plain, "--meta-size", "256M", "--data-size", "64M", scratch.folder("other")).orFail();
+        cairn("down", "--state", plain).orFail();
+        cairn("up", "--state", state, "--listen", address, "--device", scratch.file("disk", 1 << 30), dir).orFail();
+        var precious = Files.writeString(dir.resolve("precious"), "the only copy");
+        var options = "secret=%s,state=".formatted(Files.writeString(Files.createTempFile(scratch.dir, "secret", null),
+                cairn("secret", dir).orFail().out()));
+        Scratch.refused(cairn("mount", "-o", options + plain, address + ":/", scratch.folder("client")), "disks or a slot");
+        cairn("down", "--state", state).orFail();
+
+        var refused = cairn("mount", "-o", options + state, address + ":/", dir);
+        Scratch.refused(refused, "disks or a slot");
+        typed(Advice.commandsIn(refused.err()).getFirst().replace("DIR", Advice.quote(dir))).orFail();
+        assertThat(precious).hasContent("the only copy");
+    }
+
+    @Test
     void aVolumeForOneMountNeverAdvisesASecondOne() throws IOException {
         int port = Scratch.freePort();
         cairn("mkfs", "-f", "-A", "--exclusive", "-Q", "0,127.0.0.1," + port, meta, data).orFail();

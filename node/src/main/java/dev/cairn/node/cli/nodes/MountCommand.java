@@ -72,14 +72,32 @@ final class MountCommand extends Cairn.Subcommand {
         var state = named != null ? named : new StateDirectory(defaultState(fsid, parsed.slot(), dir));
         if (parsed.slot().isPresent()) ContainerChecks.requirePersistent(List.of(state.dir()));
         state.create();
-        if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + Advice.quote(state.dir()) + "' says what it does");
+        if (state.nodeAlive()) throw new CommandFailure(NodeProcess.alreadyRuns(state));
         if (parsed.slot().isPresent()) Relocation.beforeMount(state, parsed.volume().pair(), this);
+        else requireNoServersState(state);
         if (parsed.volume() instanceof NodeConfig.Served served) ClusterWait.await(served, state, retry, progress());
         var config = parsed.withState(state.dir());
         state.configure(config);
         state.setOrigin(Optional.empty());
         if (foreground) runNode(config, state.config());
         else new NodeProcess(environment(), state, progress()).start();
+    }
+
+    /// The mount's configuration would replace that of a node with disks or a slot, and the volume would miss them.
+    private static void requireNoServersState(StateDirectory state) {
+        NodeConfig stored;
+        try {
+            stored = NodeConfig.load(state.config());
+        } catch (NodeConfig.Invalid missingOrDamaged) {
+            // No node starts from this file, so the mount may write it.
+            return;
+        }
+        // If 'cairn mount' has written the file, the options decide about the slot each time.
+        if (stored.volume() instanceof NodeConfig.Owned || (stored.slot().isPresent() && !stored.stopWhenUnmounted())) {
+            throw new CommandFailure("%s belongs to a node with disks or a slot; name another directory with state=, or else %s"
+                    .formatted(state.dir(), state.howToStartService()
+                            .orElse("start that node with 'cairn up --state %s DIR'".formatted(Advice.quote(state.dir())))));
+        }
     }
 
     /// A machine may have several nodes of one volume: each slot keeps a part of the journal, and every other node is its mount's.
