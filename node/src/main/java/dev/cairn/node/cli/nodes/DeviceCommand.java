@@ -119,7 +119,7 @@ final class DeviceCommand extends Cairn.Group {
             var state = new StateDirectory(Path.of(node.status().report().getState()));
             if (state.exists() && NodeConfig.load(state.config()).volume() instanceof NodeConfig.Served) {
                 throw new CommandFailure(NodeDevices.NO_MEMBER + ", with a disk that is attached there. For this machine to join with "
-                        + "its disk, run 'cairn invite' there");
+                        + "its disk, run 'cairn invite DIR' there");
             }
         }
 
