@@ -48,7 +48,7 @@ final class BlockStorage {
 
     record Close() implements Command {}
 
-    private record Ended(Transfer transfer, Throwable failureOrNull) implements Command {}
+    private record Ended(Transfer transfer, CallOutcome outcome) implements Command {}
 
     private enum Timer implements Command { DEADLINES, FENCES, THROTTLE }
 
@@ -112,13 +112,15 @@ final class BlockStorage {
                     keepRunning(Timer.DEADLINES, TICK);
                 }
             }
-            case Ended(var transfer, var failure) -> {
-                if (failure == null && transfer.call().operation().priority() != IoPriority.INTERACTIVE) {
+            case Ended(var transfer, var outcome) -> {
+                if (outcome instanceof CallOutcome.Done && transfer.call().operation().priority() != IoPriority.INTERACTIVE) {
                     queue.setRoundTripNanos(media.apply(transfer.call().user()).roundTripNanos());
                 }
-                queue.ended(transfer, failure, System.nanoTime());
+                queue.ended(transfer, outcome, System.nanoTime());
                 status.failures = queue.failures();
-                noteLatency(transfer);
+                if (outcome.isOfMedium()) {
+                    noteLatency(transfer);
+                }
                 if (queue.wantsWriteBack()) {
                     // Nobody needs the reply, because the next flush meets a failure again.
                     queue.submit(new Transfer(new Ask(WRITE_BACK, deviceThreads, new CompletableFuture<>())));
@@ -214,8 +216,10 @@ final class BlockStorage {
                 return;
             }
             var _ = served.whenComplete((done, failure) -> {
-                if (failure != null || done) {
-                    end(failure instanceof CompletionException ? failure.getCause() : failure);
+                if (failure != null) {
+                    end(new CallOutcome.Failed(failure instanceof CompletionException ? failure.getCause() : failure));
+                } else if (done) {
+                    end(new CallOutcome.Done());
                 } else {
                     startOnThread();
                 }
@@ -232,7 +236,7 @@ final class BlockStorage {
             try {
                 ask.executor.execute(this);
             } catch (RuntimeException | OutOfMemoryError noThread) {
-                end(noThread);
+                end(new CallOutcome.Failed(noThread));
             }
         }
 
@@ -244,20 +248,7 @@ final class BlockStorage {
         /// Runs outside the actor.
         @Override
         public void run() {
-            try {
-                ask.call.guard().check();
-            } catch (DeviceException refusal) {
-                CallingThread.tellNow(self, new Ended(this, null));
-                fail(refusal);
-                return;
-            }
-            Throwable failure = null;
-            try {
-                serve(media.apply(ask.call.user()));
-            } catch (DeviceException | RuntimeException | Error e) {
-                failure = e;
-            }
-            end(failure);
+            end(CallOutcome.of(ask.call.guard(), () -> serve(media.apply(ask.call.user()))));
         }
 
         private void serve(BlockDevice device) throws DeviceException {
@@ -271,12 +262,12 @@ final class BlockStorage {
             device.flushRange(flushedRange);
         }
 
-        private void end(Throwable failure) {
-            CallingThread.tellNow(self, new Ended(this, failure));
-            if (failure == null) {
-                ask.reply.complete(null);
-            } else {
-                ask.reply.completeExceptionally(failure);
+        private void end(CallOutcome outcome) {
+            CallingThread.tellNow(self, new Ended(this, outcome));
+            switch (outcome) {
+                case CallOutcome.Done _ -> ask.reply.complete(null);
+                case CallOutcome.Refused(var why) -> ask.reply.completeExceptionally(why);
+                case CallOutcome.Failed(var why) -> ask.reply.completeExceptionally(why);
             }
         }
     }

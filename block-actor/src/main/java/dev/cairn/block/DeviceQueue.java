@@ -149,24 +149,23 @@ final class DeviceQueue {
     }
 
     /// The transfer of a started call has ended.
-    ///
-    /// @param failure null after a success
-    void ended(Entry entry, Throwable failure, long nowNanos) {
+    void ended(Entry entry, CallOutcome outcome, long nowNanos) {
         eventNanos = nowNanos;
-        scheduler.ended(entry, nowNanos - running.remove(entry), nowNanos);
-        unflushed.ended(entry, failure == null);
+        scheduler.ended(entry, outcome, nowNanos - running.remove(entry), nowNanos);
+        unflushed.ended(entry, outcome);
         abandoned.remove(entry);
         runningBytes -= entry.call().operation().bytes();
-        if (failure == null) {
+        if (outcome instanceof CallOutcome.Done) {
             progress = progress.after(entry.call().operation(), entry.sinceNanos(), nowNanos);
         }
         // Only the gate of an owned disk sees each write that mends a sector.
         if (mapVersionMin != 0) {
-            slowErrors.ended(entry.call().operation(), failure, entry.sinceNanos(), nowNanos);
+            slowErrors.ended(entry.call().operation(), outcome, entry.sinceNanos(), nowNanos);
         }
         // After a fence or a restart of the serving node the device is sound, and the mount reports what it has lost.
-        if (failure instanceof DeviceException && !(failure instanceof FencedException || failure instanceof WritesLostException)) {
-            failures = new DeviceHealth.Failures(failures.count() + 1, failure.getMessage(), nowNanos);
+        if (outcome instanceof CallOutcome.Failed(DeviceException why)
+                && !(why instanceof FencedException || why instanceof WritesLostException)) {
+            failures = new DeviceHealth.Failures(failures.count() + 1, why.getMessage(), nowNanos);
         }
         left(entry);
         startWhatFits();

@@ -3,7 +3,9 @@ package dev.cairn.block;
 import dev.cairn.block.DeviceQueue.Entry;
 import java.util.Collection;
 import java.util.EnumSet;
+import java.util.HashMap;
 import java.util.HashSet;
+import java.util.Map;
 import java.util.Set;
 import java.util.function.Function;
 import org.jspecify.annotations.NullMarked;
@@ -50,13 +52,25 @@ final class IoScheduler {
         final Set<IoPriority> classes = EnumSet.noneOf(IoPriority.class);
         long costBytes;
 
-        void add(DeviceOperation.Write write) {
-            costBytes += tracks.add(write.byteOffset() / TRACK_BYTES) ? Math.max(SEEK_BYTES, write.bytes()) : write.bytes();
+        /// Returns the write's cost.
+        long add(DeviceOperation.Write write) {
+            long addedBytes = tracks.add(write.byteOffset() / TRACK_BYTES) ? Math.max(SEEK_BYTES, write.bytes()) : write.bytes();
+            costBytes += addedBytes;
             if (write.priority() != IoPriority.INTERACTIVE) {
                 classes.add(write.priority());
             }
+            return addedBytes;
+        }
+
+        void addAll(Dirty other) {
+            tracks.addAll(other.tracks);
+            classes.addAll(other.classes);
+            costBytes += other.costBytes;
         }
     }
+
+    /// The writes that a call has found in the page cache, and the cost that it has added to them.
+    private record Booking(Dirty found, long addedBytes) {}
 
     private record WriteBack(Entry entry, Dirty writes, long sinceNanos) {}
 
@@ -68,6 +82,8 @@ final class IoScheduler {
     private final InFlight background = new InFlight();
     private final Elevator elevator = new Elevator();
     private final Throttle throttle;
+    /// Of the running writes and whole flushes. They are booked when they start, so a refusal has to take that back.
+    private final Map<Entry, Booking> bookings = new HashMap<>();
     private Dirty dirty = new Dirty();
     private @Nullable WriteBack writeBack;
     /// Of the large reads that have run since the last write-back began.
@@ -206,7 +222,9 @@ final class IoScheduler {
             return;
         }
         if (isLocal && operation instanceof DeviceOperation.Write write) {
-            dirty.add(write);
+            bookings.put(entry, new Booking(dirty, dirty.add(write)));
+        } else if (emptiesCache(operation)) {
+            bookings.put(entry, new Booking(dirty, 0));
         }
         if (emptiesCache(operation)) {
             if (flushes++ == 0 && dirty.costBytes == SEEK_BYTES && dirty.classes.isEmpty() && streams.calls + background.calls == 0) {
@@ -221,14 +239,17 @@ final class IoScheduler {
         }
     }
 
-    void ended(Entry entry, long tookNanos, long nowNanos) {
+    /// Only a call that is done measures the path.
+    void ended(Entry entry, CallOutcome outcome, long tookNanos, long nowNanos) {
         var operation = entry.call().operation();
-        throttle.ended(operation, tookNanos, nowNanos);
+        boolean isDone = outcome instanceof CallOutcome.Done;
+        throttle.ended(operation, outcome instanceof CallOutcome.Refused ? 0 : tookNanos, nowNanos);
         if (operation.priority() != IoPriority.INTERACTIVE) {
             inFlight(operation).calls--;
             if (!isCached(operation)) {
                 inFlight(operation).bytes -= operation.bytes();
-                if (Throttle.isSmallMaintenance(operation) || (isLocal && operation.bytes() > tookNanos * CACHED_BYTES_PER_NANO)) {
+                if (!isDone || Throttle.isSmallMaintenance(operation)
+                        || (isLocal && operation.bytes() > tookNanos * CACHED_BYTES_PER_NANO)) {
                     throughput.cancelled();
                     readBytes -= operation.bytes();
                 } else {
@@ -239,14 +260,27 @@ final class IoScheduler {
         if (emptiesCache(operation)) {
             flushes--;
         }
+        var booking = bookings.remove(entry);
+        if (booking != null && outcome instanceof CallOutcome.Refused) {
+            booking.found.costBytes -= booking.addedBytes;
+            if (emptiesCache(operation)) {
+                dirty.addAll(booking.found);
+            }
+        }
         if (entry.equals(probe)) {
             probe = null;
-            // The delay falls at once and rises slowly, because a flush may also have waited for other work.
-            long longerNanos = Math.min(Throughput.STALL_NANOS, delayNanos + tookNanos);
-            delayNanos = Math.clamp(DELAY_PER_FLUSH * tookNanos, Throughput.TARGET_DELAY_NANOS, longerNanos);
+            if (isDone) {
+                // The delay falls at once and rises slowly, because a flush may also have waited for other work.
+                long longerNanos = Math.min(Throughput.STALL_NANOS, delayNanos + tookNanos);
+                delayNanos = Math.clamp(DELAY_PER_FLUSH * tookNanos, Throughput.TARGET_DELAY_NANOS, longerNanos);
+            }
         }
         if (writeBack != null && writeBack.entry.equals(entry)) {
-            throughput.ended(writeBack.writes.costBytes, nowNanos);
+            if (isDone) {
+                throughput.ended(writeBack.writes.costBytes, nowNanos);
+            } else {
+                throughput.cancelled();
+            }
             writeBack = null;
         }
     }

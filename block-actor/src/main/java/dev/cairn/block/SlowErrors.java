@@ -15,15 +15,14 @@ final class SlowErrors {
 
     private final ArrayDeque<Failure> failures = new ArrayDeque<>();
 
-    /// @param failure null after a success
-    void ended(DeviceOperation operation, Throwable failure, long sinceNanos, long nowNanos) {
-        if (operation instanceof DeviceOperation.Read read && failure instanceof DeviceException why && why.isOfMedium()
+    void ended(DeviceOperation operation, CallOutcome outcome, long sinceNanos, long nowNanos) {
+        if (operation instanceof DeviceOperation.Read read && outcome instanceof CallOutcome.Failed(DeviceException why) && why.isOfMedium()
                 && nowNanos - sinceNanos >= SLOW.toNanos()) {
             failures.add(new Failure(read.byteOffset(), read.byteOffset() + read.bytes(), nowNanos, why));
             if (failures.size() > KEPT_MAX) {
                 failures.removeFirst();
             }
-        } else if (!failures.isEmpty() && operation instanceof DeviceOperation.Write write) {
+        } else if (!failures.isEmpty() && operation instanceof DeviceOperation.Write write && outcome.isOfMedium()) {
             failures.removeIf(known -> known.startByte < write.byteOffset() + write.bytes() && write.byteOffset() < known.endByte);
         }
     }

@@ -50,13 +50,23 @@ final class UnflushedRanges {
         }
     }
 
-    void ended(DeviceQueue.Entry entry, boolean hasSucceeded) {
-        long rid = entry.call().user().rid();
+    void ended(DeviceQueue.Entry entry, CallOutcome outcome) {
         var flush = flushes.remove(entry);
-        if (flush != null && hasSucceeded) {
-            byRid.entrySet().removeIf(user -> (flush.isWhole || user.getKey() == rid) && user.getValue().lastWriteNr <= flush.lastWriteNr);
-        } else if (entry.call().operation() instanceof DeviceOperation.Write) {
-            Optional.ofNullable(rangeAfter(entry.call())).ifPresent(blocks -> byRid.put(rid, new Range(blocks, ++lastWriteNr)));
+        switch (outcome) {
+            case CallOutcome.Done _ when flush != null -> forget(entry.call().user().rid(), flush);
+            case CallOutcome.Done _, CallOutcome.Failed _ -> remember(entry.call());
+            case CallOutcome.Refused _ -> {}
+        }
+    }
+
+    /// A range stays whole if a write has ended since the flush began, because the flush may have missed that write.
+    private void forget(long rid, Flush flush) {
+        byRid.entrySet().removeIf(user -> (flush.isWhole || user.getKey() == rid) && user.getValue().lastWriteNr <= flush.lastWriteNr);
+    }
+
+    private void remember(DeviceCall call) {
+        if (call.operation() instanceof DeviceOperation.Write) {
+            Optional.ofNullable(rangeAfter(call)).ifPresent(blocks -> byRid.put(call.user().rid(), new Range(blocks, ++lastWriteNr)));
         }
     }
 }

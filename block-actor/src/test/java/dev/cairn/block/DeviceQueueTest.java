@@ -62,7 +62,7 @@ class DeviceQueueTest {
         void end() {
             ended = true;
             running.remove(this);
-            queue.ended(this, null, nowNanos);
+            queue.ended(this, new CallOutcome.Done(), nowNanos);
         }
     }
 
@@ -227,7 +227,7 @@ class DeviceQueueTest {
         var read = new DeviceOperation.Read(0, MEMORY.asSlice(0, 8192), true);
         var first = new Call(1, read, 0).submit();
         nowNanos += 7 * SECOND;
-        queue.ended(first, new DeviceException("input/output error"), nowNanos);
+        queue.ended(first, new CallOutcome.Failed(new DeviceException("input/output error")), nowNanos);
         assertThat(new Call(1, read, 0).submit().failure).hasMessage("input/output error");
         assertThat(new Call(1, new DeviceOperation.Read(0, MEMORY.asSlice(0, 4096), true), 0).submit().started).isTrue();
         assertThat(new Call(1, new DeviceOperation.Read(0, read.into(), false), 0).submit().started).isTrue();

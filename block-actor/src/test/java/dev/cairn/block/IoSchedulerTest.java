@@ -168,7 +168,7 @@ class IoSchedulerTest {
 
             private void endAtNanos(long nanos) {
                 endAt(nanos, operation, () -> {
-                    queue.ended(this, null, nowNanos);
+                    queue.ended(this, new CallOutcome.Done(), nowNanos);
                     if (queue.wantsWriteBack()) {
                         submit(new DeviceOperation.StartWriteBack(), () -> {});
                     }

@@ -12,7 +12,8 @@ import java.util.SplittableRandom;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
 
-/// Users write and flush beside a stream, and their calls end or fail in any order. The disk makes only durable what it is asked to.
+/// Users write and flush beside a stream, and their calls are done, refused or failed in any order. The disk makes only durable what it is
+/// asked to.
 class RangeFlushTest {
     private static final MemorySegment MEMORY = MemorySegment.ofArray(new byte[1 << 20]);
     private static final int STREAM_RID = 4;
@@ -66,7 +67,8 @@ class RangeFlushTest {
             throw new AssertionError(why);
         }
 
-        void end(boolean succeeds) {
+        void end(CallOutcome outcome) {
+            boolean succeeds = outcome instanceof CallOutcome.Done;
             if (succeeds && call.operation() instanceof DeviceOperation.Write) {
                 volatileWrites.add(this);
             }
@@ -74,7 +76,7 @@ class RangeFlushTest {
                 volatileWrites.removeAll(covered);
                 assertThat(promised).noneMatch(volatileWrites::contains);
             }
-            queue.ended(this, succeeds ? null : new UnreachableException("the call has failed", null), nowNanos);
+            queue.ended(this, outcome, nowNanos);
             if (queue.wantsWriteBack()) {
                 queue.submit(new Call(0, new DeviceOperation.StartWriteBack()));
             }
@@ -97,7 +99,11 @@ class RangeFlushTest {
             // A slow disk has a small window, and so is mostly in a write-back.
             nowNanos += random.nextLong(400_000_000);
             if (running.size() > random.nextInt(6) || (!running.isEmpty() && queue.hasWaiting() && random.nextBoolean())) {
-                running.remove(random.nextInt(running.size())).end(random.nextInt(20) > 0);
+                running.remove(random.nextInt(running.size())).end(switch (random.nextInt(20)) {
+                    case 0 -> new CallOutcome.Failed(new DeviceException("the call has failed"));
+                    case 1, 2 -> new CallOutcome.Refused(new UnreachableException("the link is lost", null));
+                    default -> new CallOutcome.Done();
+                });
             } else {
                 long rid = random.nextInt(STREAM_RID + 1);
                 queue.submit(new Call(rid, operation(rid, random)));

@@ -28,8 +28,8 @@ public final class SimulatedGate {
                 var range = unflushed.toFlush(call);
                 unflushed.started(this, range != null);
                 transfer.accept(range, failure -> {
-                    unflushed.ended(this, failure == null);
-                    queue.ended(this, null, 0);
+                    unflushed.ended(this, failure == null ? new CallOutcome.Done() : new CallOutcome.Failed(failure));
+                    queue.ended(this, new CallOutcome.Done(), 0);
                 });
             }
 
