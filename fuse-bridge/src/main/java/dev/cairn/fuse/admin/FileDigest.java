@@ -3,6 +3,7 @@ package dev.cairn.fuse.admin;
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.linux.DataSeeker;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.WriteNotes;
@@ -14,23 +15,33 @@ import java.util.Optional;
 
 /// Computes the SHA-256 of a file on a mount, and has the volume keep it for `cairn sum`.
 public final class FileDigest {
-    private static final int READ_BYTES = 1 << 20;
+    private static final int READ_BYTES = DataSeeker.STEP_BYTES;
 
     private FileDigest() {}
 
     /// Reads the first `size` bytes. Empty when the file ends earlier: it has become shorter, or a write that extends it has not returned.
     ///
-    /// @param progress runs after each read
+    /// Holes are hashed as zeros, but not read.
+    ///
+    /// @param progress runs after each step
     public static Optional<ByteString> compute(int fd, long size, Runnable progress) throws IOException {
         var digest = Digests.sha256();
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(Math.min(size, READ_BYTES), Sizes.BLOCK_BYTES);
+            var seeker = new DataSeeker(fd, size);
             long offset = 0;
             while (offset < size) {
+                long holeEnd = seeker.skipHole(offset);
+                if (holeEnd > offset) buffer.fill((byte) 0);
+                for (; offset < holeEnd; offset = Math.min(holeEnd, offset + READ_BYTES)) {
+                    digest.update(buffer.asSlice(0, Math.min(READ_BYTES, holeEnd - offset)).asByteBuffer());
+                    progress.run();
+                }
                 long count = Libc.pread(fd, buffer, Math.min(buffer.byteSize(), size - offset), offset);
                 if (count < 0) throw new IOException("cannot read from offset " + offset + " on: " + Libc.reason((int) -count));
                 if (count == 0) return Optional.empty();
                 digest.update(buffer.asSlice(0, count).asByteBuffer());
+                seeker.noteRead(buffer.asSlice(0, count));
                 offset += count;
                 progress.run();
             }

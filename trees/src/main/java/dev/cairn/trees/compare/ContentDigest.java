@@ -3,7 +3,7 @@ package dev.cairn.trees.compare;
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.fuse.admin.ExtentMap;
+import dev.cairn.linux.DataSeeker;
 import dev.cairn.linux.Libcrypto;
 import dev.cairn.trees.tree.FileHandle;
 import java.io.IOException;
@@ -15,11 +15,12 @@ import java.security.MessageDigest;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.NullMarked;
 
-/// Computes the SHA-256 of offset and digest of each MiB of a file that is not all zeros. So a hole equals written zeros, and Cairn's
-/// holes need no reading. Those of other file systems are read, because a wrong SEEK_DATA would mislead the copy and its proof alike.
+/// Computes the SHA-256 of offset and digest of each MiB of a file that is not all zeros. So a hole equals written zeros, and
+/// needs no reading.
 @NullMarked
 public final class ContentDigest {
-    private static final int STEP_BYTES = 1 << 20;
+    /// The two sites of a mirror compare their digests, so all versions have the same step.
+    private static final int STEP_BYTES = DataSeeker.STEP_BYTES;
     private static final MemorySegment ZEROS = MemorySegment.ofArray(new byte[STEP_BYTES]);
     private static final ThreadLocal<MemorySegment> BUFFER =
             ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(STEP_BYTES, Sizes.BLOCK_BYTES));
@@ -36,24 +37,21 @@ public final class ContentDigest {
         }));
     }
 
-    static ByteString of(FileHandle file, long size, boolean isCairn, LongConsumer readBytes) throws IOException {
+    static ByteString of(FileHandle file, long size, boolean skipsHoles, LongConsumer readBytes) throws IOException {
         var digest = WHOLE_FILE.get();
         digest.reset();
-        var extents = isCairn && size > STEP_BYTES ? new ExtentMap(file, 0, size) : null;
+        var seeker = file.seeker(size);
         for (long offset = 0; offset < size; ) {
             if (Thread.currentThread().isInterrupted()) {
                 throw new InterruptedIOException("interrupted");
             }
-            var span = extents == null ? null : extents.at(offset);
-            if (span != null && span.isHole() && span.end() - offset >= STEP_BYTES) {
-                offset = span.end() - span.end() % STEP_BYTES;
-                continue;
-            }
+            offset = skipsHoles ? seeker.skipHole(offset) : offset;
             var bytes = file.read(BUFFER.get(), offset, Math.min(STEP_BYTES, size - offset));
             if (bytes.mismatch(ZEROS.asSlice(0, bytes.byteSize())) >= 0) {
                 digest.update(ByteBuffer.allocate(Long.BYTES).putLong(0, offset));
                 digest.update(sha256(bytes.asByteBuffer()).toByteArray());
             }
+            seeker.noteRead(bytes);
             readBytes.accept(bytes.byteSize());
             offset += STEP_BYTES;
         }

@@ -1,6 +1,7 @@
 package dev.cairn.trees.compare;
 
 import dev.cairn.filesystem.Inode;
+import dev.cairn.linux.DataSeeker;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
@@ -18,6 +19,7 @@ import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
@@ -31,9 +33,12 @@ import org.jspecify.annotations.Nullable;
 public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
     public static final int JOBS_DEFAULT = 4;
     private static final int FILES_AHEAD = 256;
+    /// A wrong SEEK_DATA would mislead a copy and its proof alike. These file systems answer it from the extents that also serve their
+    /// reads, once no page is dirty. The holes of all others are read.
+    private static final Set<String> TYPES_WITH_EXACT_HOLES = Set.of("ext4", "xfs");
 
     /// @param id a Cairn volume has the same one on all of its mounts
-    private record Origin(long id, boolean isCairn) {}
+    private record Origin(long id, boolean isCairn, boolean hasExactHoles) {}
 
     private final boolean recalls;
     private final Map<Long, Origin> originOfDevice = new HashMap<>();
@@ -88,7 +93,7 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
                     : firstNames.putIfAbsent(origin.id + " " + status.ino(), walk.path());
             if (first == null && status.type() == HeldFile.REGULAR) {
                 var held = walk.take();
-                return readers.submit(() -> read(held, origin.isCairn, metadata, scanned));
+                return readers.submit(() -> read(held, origin, metadata, scanned));
             }
             scanned.setMetadata(metadata.addAllXattrs(Metadata.xattrs(file)));
             if (first != null) {
@@ -106,12 +111,12 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
         long device = file.status().device();
         var origin = originOfDevice.get(device);
         if (origin == null) {
-            origin = new Origin(device, false);
-            int mount = file.mountId();
-            if ((file.isDirectory() || file.status().type() == HeldFile.REGULAR)
-                    && MountTable.read().entries().stream().anyMatch(entry -> entry.id() == mount && entry.isCairn())) {
+            int mountId = file.mountId();
+            var mount = MountTable.read().entries().stream().filter(entry -> entry.id() == mountId).findFirst();
+            origin = new Origin(device, false, mount.filter(entry -> TYPES_WITH_EXACT_HOLES.contains(entry.type())).isPresent());
+            if ((file.isDirectory() || file.status().type() == HeldFile.REGULAR) && mount.filter(MountTable.Entry::isCairn).isPresent()) {
                 try (var handle = new FileHandle(file.path(), Libc.O_RDONLY)) {
-                    origin = new Origin(handle.statVolume().getFsid(), true);
+                    origin = new Origin(handle.statVolume().getFsid(), true, true);
                 }
             }
             originOfDevice.put(device, origin);
@@ -119,9 +124,9 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
         return origin;
     }
 
-    private ScannedFile read(HeldFile file, boolean isCairn, FileMetadata.Builder metadata, ScannedFile.Builder scanned) {
+    private ScannedFile read(HeldFile file, Origin origin, FileMetadata.Builder metadata, ScannedFile.Builder scanned) {
         try (file) {
-            boolean mayHaveXattrs = readContents(file, isCairn, scanned);
+            boolean mayHaveXattrs = readContents(file, origin, scanned);
             scanned.setMetadata(mayHaveXattrs ? metadata.addAllXattrs(Metadata.xattrs(file)) : metadata);
             if (scanned.getUnverified().isEmpty() && file.hasChanged()) {
                 throw new IOException("it changed while it was read");
@@ -133,13 +138,16 @@ public final class TreeScan implements Sequence<ScannedFile>, AutoCloseable {
     }
 
     /// Returns false if the node has said that the file has no xattrs, which saves a request for their list.
-    private boolean readContents(HeldFile file, boolean isCairn, ScannedFile.Builder scanned) {
+    private boolean readContents(HeldFile file, Origin origin, ScannedFile.Builder scanned) {
         try (var handle = new FileHandle(file.path(), FileHandle.UNCACHED)) {
-            var stat = isCairn && !recalls ? handle.stat(0) : null;
+            var stat = origin.isCairn && !recalls ? handle.stat(0) : null;
             if (stat != null && stat.getOfflineBlocks() > 0) {
                 throw new IOException("it is offline; --recall reads it from its tier");
             }
-            scanned.setDigest(ContentDigest.of(handle, file.status().bytes(), isCairn, bytes -> {
+            if (origin.hasExactHoles && !origin.isCairn && file.status().bytes() > DataSeeker.STEP_BYTES) {
+                handle.writeBack();
+            }
+            scanned.setDigest(ContentDigest.of(handle, file.status().bytes(), origin.hasExactHoles, bytes -> {
                 readBytes.addAndGet(bytes);
                 scanned.setReadBytes(scanned.getReadBytes() + bytes);
             }));

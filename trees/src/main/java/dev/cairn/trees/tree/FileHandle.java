@@ -5,6 +5,7 @@ import static dev.cairn.linux.HeldFile.require;
 import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.admin.ExtentMap;
+import dev.cairn.linux.DataSeeker;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
@@ -63,6 +64,15 @@ public final class FileHandle implements AdminClient, AutoCloseable {
             done += count;
         }
         return buffer.asSlice(0, bytes);
+    }
+
+    public DataSeeker seeker(long sizeBytes) {
+        return new DataSeeker(fd, sizeBytes);
+    }
+
+    /// Writes the file's dirty pages to its file system, and waits for that.
+    public void writeBack() throws IOException {
+        require(Libc.writeBack(fd));
     }
 
     public void write(MemorySegment bytes, long offset) throws IOException {
