@@ -13,7 +13,8 @@ enum Release {
     V0_5("e67fa1a7", 4),
     V0_6("26cb0244", 4),
     V0_7("894ebf3d", 4),
-    V0_8("10fee5dc", 4);
+    V0_8("10fee5dc", 4),
+    V0_9("be6594c9", 4);
 
     /// A commit never changes, so all clones of this user share one build of it.
     private static final String BUILD = """

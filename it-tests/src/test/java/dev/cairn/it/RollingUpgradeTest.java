@@ -59,8 +59,13 @@ class RollingUpgradeTest {
     }
 
     @Test
-    void copiesFromTheLastReleaseKeepTheirMounts() throws IOException {
+    void copiesFromVersion08KeepTheirMounts() throws IOException {
         roll(Release.V0_8, "copies");
+    }
+
+    @Test
+    void copiesFromTheLastReleaseKeepTheirMounts() throws IOException {
+        roll(Release.V0_9, "copies");
     }
 
     private static void roll(Release from, String layout) throws IOException {

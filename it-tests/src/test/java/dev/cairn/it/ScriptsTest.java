@@ -36,6 +36,7 @@ class ScriptsTest {
         assertThat(recorded("0.6").filter(line -> !present.contains(line))).isEmpty();
         assertThat(recorded("0.7").filter(line -> !present.contains(line))).isEmpty();
         assertThat(recorded("0.8").filter(line -> !present.contains(line))).isEmpty();
+        assertThat(recorded("0.9").filter(line -> !present.contains(line))).isEmpty();
         assertThat(recorded("3a8475b").filter(line -> !present.contains(line) && !CONTRADICTION.matcher(line).matches()
                 && !present.contains(line.replaceFirst(" string$", " number")))).isEmpty();
     }

@@ -103,6 +103,11 @@ class UpgradeTest {
     }
 
     @Test
+    void a_site_of_version_0_9_keeps_its_known_damage_its_tier_and_its_mirror() throws IOException {
+        play("stored_damage", "0.9-damaged");
+    }
+
+    @Test
     void the_journal_on_the_disks_of_version_0_4_brings_its_cluster_back() throws IOException {
         play("stored_disks", "0.4-copies");
     }

@@ -43,7 +43,7 @@ class FieldNumbersTest {
             KnownSuperblocks.getDescriptor(), GatewaySettings.getDescriptor()).map(Descriptor::getFile).toList();
 
     @ParameterizedTest
-    @ValueSource(strings = {"format-2", "format-3", "format-4", "0.4", "0.5", "0.6", "0.7", "0.8"})
+    @ValueSource(strings = {"format-2", "format-3", "format-4", "0.4", "0.5", "0.6", "0.7", "0.8", "0.9"})
     void every_field_of_a_release_is_unchanged(String release) throws IOException {
         var changed = released(release).entrySet();
         changed.removeAll(present().entrySet());

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Makes a test volume as kill -9 leaves it, and the manifest of its files. Run it as root, once for each new format.
 #
-#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity|points|mirror|keys|restored] writes NAME.tar.zst and NAME.manifest.gz beside this script
+#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies|parity|points|mirror|keys|restored|damaged] writes NAME.tar.zst and NAME.manifest.gz beside this script
 #
 #   everything  one of everything; needs format 2 or later, and includes snapshots and recorded sums from format 3 on
 #   power-cut   a file whose synced contents are in the journal only; for format 1
@@ -12,9 +12,11 @@
 #   mirror      two machines with a volume each, of which the second mirrors the first; needs version 0.7 or later
 #   keys        as copies, with a client key and a revoked one; needs version 0.8 or later
 #   restored    files that have taken their blocks back from a held snapshot; needs version 0.9 or later
+#   damaged     as restored, with a directory tier, a mirror on a second machine, and two bad blocks that a scrub has found
 set -euo pipefail
 cairn=$(realpath "$1") name=$2 kind=${3:-everything} here=$(dirname "$(realpath "$0")")
-work=$(mktemp -d) loops=() owned=false
+work=$(mktemp -d) loops=() owned=false mirrored=false
+[[ ! $kind =~ mirror|damaged ]] || mirrored=true
 [[ ! $kind =~ copies|parity|points|keys ]] || owned=true
 state=$work/$name mount=$work/m0
 mkdir "$work"/m{0,1,2}
@@ -26,6 +28,7 @@ kill_nodes() {
     for loop in "${loops[@]}"; do losetup -d "$loop"; done
 }
 trap kill_nodes EXIT
+pull() { "$cairn" mirror pull --name far --ssh "sh -c 'exec $cairn mirror serve $1'" "a:$1" "$work/m1/archive"; }
 
 if [ "$kind" = cluster ]; then
     mkdir "$state"
@@ -36,7 +39,7 @@ if [ "$kind" = cluster ]; then
         "$cairn" mount -o "quorum_slot_nr=$slot,metadev_path=${loops[-2]},state=$state/state$slot" "${loops[-1]}" "$work/m$slot" &
     done
     wait
-elif [ "$kind" = mirror ]; then
+elif $mirrored; then
     mkdir "$state"
     for nr in 0 1; do "$cairn" up --listen "127.0.44.$((nr + 1)):23440" --state "$state/state$nr" --data-size 256M "$work/m$nr"; done
 elif $owned; then
@@ -90,7 +93,6 @@ if [ "$kind" = everything ]; then
     echo open >&3
     rm orphan
 elif [ "$kind" = mirror ]; then
-    pull() { "$cairn" mirror pull --name far --ssh "sh -c 'exec $cairn mirror serve $mount'" "a:$mount" "$work/m1/archive"; }
     download() { printf "%$(($2 - $1))s" "up to $2" | dd of=download bs=1M seek="$1" oflag=seek_bytes iflag=fullblock conv=notrunc status=none; }
     mkdir files
     for nr in $(seq 600); do printf '%4095s\n' "block $nr"; done >files/large
@@ -98,11 +100,11 @@ elif [ "$kind" = mirror ]; then
     setfacl -m u:1234:r files/large
     # The first segment goes on in a partly written block, which version 0.7 does not pull again.
     download 0 10000; download 500000 510000
-    pull
+    pull "$mount"
     download 10000 500000; download 510000 1000000
-    pull
+    pull "$mount"
     "$cairn" sync "$work/m1"
-elif [ "$kind" = restored ]; then
+elif [[ $kind =~ restored|damaged ]]; then
     mkdir files
     for file in deleted overwritten; do seq 20000 >files/$file; done
     "$cairn" snapshot create good .
@@ -110,6 +112,22 @@ elif [ "$kind" = restored ]; then
     rm files/deleted
     echo junk | dd of=files/overwritten conv=notrunc status=none
     "$cairn" snapshot restore --upgrade good files
+    if [ "$kind" = damaged ]; then
+        "$cairn" tier add cold "$state/bucket" .
+        printf 'copy.after = 0s\n' >>.cairn/tiers/cold/policy.conf
+        "$cairn" tier run --once cold .
+        pull "$mount/files"
+        "$cairn" sync "$work/m1"
+        # No tier has these two files, and only a snapshot has the second one.
+        for file in rotten gone; do printf '%4095s\n' "$file "{1..3} >$file; done
+        "$cairn" snapshot create bad .
+        rm gone
+        "$cairn" sync .
+        grep -abo -e 'rotten 2$' -e 'gone 2$' "$state/state0/disk.img" | cut -d: -f1 | while read -r offset; do
+            printf X | dd of="$state/state0/disk.img" bs=1 seek="$offset" conv=notrunc,fsync status=none
+        done
+        "$cairn" scrub start --wait . || [ $? = 1 ]
+    fi
 elif $owned; then
     mkdir files
     for nr in $(seq 600); do printf '%4095s\n' "block $nr"; done >files/large
@@ -145,10 +163,10 @@ else
 fi
 "$cairn" sync .
 echo synced | dd of=synced conv=fsync status=none
-"$here/manifest.py" . away | gzip -9n >"$here/$name.manifest.gz"
+"$here/manifest.py" . away rotten | gzip -9n >"$here/$name.manifest.gz"
 block=$("$cairn" fiemap synced | awk 'NR == 2 { print $3 }')
 # The journal on a cluster's disks may be so many seconds behind.
-if $owned || [ "$kind" = mirror ]; then sleep 10; fi
+if $owned || $mirrored; then sleep 10; fi
 cd /
 trap - EXIT
 kill_nodes

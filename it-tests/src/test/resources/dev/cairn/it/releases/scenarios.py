@@ -56,7 +56,7 @@ def unpack(name, into='state'):
 
 
 def compare(name, mount):
-    found = [json.loads(line) for line in run(sys.executable, f'{HERE}/manifest.py', mount, 'away').splitlines()]
+    found = [json.loads(line) for line in run(sys.executable, f'{HERE}/manifest.py', mount, 'away', 'rotten').splitlines()]
     with gzip.open(f'{HERE}/{name}.manifest.gz') as manifest:
         expected = [json.loads(line) for line in manifest]
     # A file was unlinked in the root after the manifest was made.
@@ -369,6 +369,29 @@ def stored_restore(name):
     for file in 'deleted', 'overwritten':
         same(read('m/files/' + file), run('seq', 20000))
     consistent('m')
+
+
+def stored_damage(name):
+    """The damage is still known before anybody reads it. The tier has the restored files, and the mirror goes on from its last pull."""
+    unpack(name, '.')
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(lambda nr: cairn('up', '--state', f'state{nr}', f'm{nr}'), (0, 1)))
+    tell = lambda *command: subprocess.run([*NEW, *command], capture_output=True, text=True, timeout=60).stdout
+    until('the stored damage', lambda: 'data-damaged' in tell('status', 'm0'))
+    listed = tell('scrub', 'status', 'm0')
+    assert 'rotten' in listed and 'gone' in listed, listed
+    compare(name, 'm0')
+    fails(errno.EIO, read, 'm0/rotten')
+    refused('is held', 'snapshot', 'delete', 'good', 'm0')
+    cairn('tier', 'extract', '--to', 'out', os.path.abspath('bucket'))
+    run('diff', '-r', 'out/files', 'm0/files')
+
+    write('m0/files/added', 'after')
+    source = os.path.abspath('m0/files')
+    ssh = f"sh -c 'exec {os.environ['LAUNCHER']} mirror serve {source}'"
+    same(int(ask('mirror', 'pull', '--ssh', ssh, f'a:{source}', 'm1/archive')['content_bytes']), len('after'))
+    run('diff', '-r', 'm0/files', 'm1/archive')
+    cairn('check', 'm0')
 
 
 def stored_disks(name):

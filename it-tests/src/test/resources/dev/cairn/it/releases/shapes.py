@@ -144,6 +144,21 @@ if 'CAIRN_JSON' not in os.environ and cairn('snapshot create --json then m'):
         cairn('down --state keyed-state')
         events = json.loads(run('status --events --json --state state').stdout)['events']
         show('events of status --events --json', 0, json.dumps(events))
+    if 'hold' in run('snapshot --help').stdout:
+        cairn('up --state held-state --meta-size 256M --data-size 256M held')
+        with open('held/file', 'wb') as file:
+            file.write(b'x' * 10000)
+        for command in 'upgrade --format 6 held', 'snapshot create one held', 'snapshot create two held', 'snapshot hold one held':
+            cairn(command + ' --json')
+        cairn('snapshot delete one held')
+        os.remove('held/file')
+        for command in ('snapshot restore --no-snapshot one held/file', 'snapshot release one held',
+                        'snapshot delete --dry-run one two held', 'snapshot delete one two held'):
+            cairn(command + ' --json')
+        # Whether the lists have rows depends on the moment.
+        top = run('top --once --json held')
+        show('top --once --json held', top.returncode, json.dumps({key: [] for key in json.loads(top.stdout)}))
+        cairn('down --state held-state')
 
 until(lambda: json.loads(fetch('GET /history')[1])['rows'])
 for route in 'GET /', 'GET /metrics', 'GET /status', 'GET /health', 'GET /ready', 'GET /history', 'GET /none', 'GET /sync', 'POST /mount':
