@@ -121,6 +121,9 @@ final class DeviceClaim implements AutoCloseable {
         if (System.nanoTime() - validUntilNanos > 0 && !Thread.holdsLock(this)) {
             renew();
         }
+        if (renewer.isClosed()) {
+            throw new DeviceException(device.name() + ": this node has released the volume, and writes no more");
+        }
     }
 
     private synchronized void renew() throws DeviceException {
@@ -178,6 +181,8 @@ final class DeviceClaim implements AutoCloseable {
         }
         try {
             renew();
+            // A write that begins from now on waits for the release, and is refused.
+            validUntilNanos = System.nanoTime() - 1;
             write(0);
         } catch (DeviceException e) {
             LOG.warn("the devices are not marked as released: {}", e.getMessage());

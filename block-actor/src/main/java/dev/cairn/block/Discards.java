@@ -75,12 +75,11 @@ final class Discards {
                 long beganNanos = System.nanoTime();
                 try {
                     device.discard(piece);
+                    pace.discarded(piece.count() * device.blockBytes(), System.nanoTime() - beganNanos);
                 } catch (DeviceException | RuntimeException e) {
                     first = first == null ? e : first;
                 }
-                long tookNanos = System.nanoTime() - beganNanos;
-                pace.discarded(piece.count() * device.blockBytes(), tookNanos);
-                pace.rest(tookNanos, few);
+                pace.rest(System.nanoTime() - beganNanos, few);
             }
         }
         return first;

@@ -205,6 +205,9 @@ public final class DeviceService implements LinkService {
                     var reply = error != null ? failed(DeviceFailure.Kind.NOT_OPEN, "the mount is not let in yet: " + error.getMessage())
                             : admitted ? opened
                             : failed(DeviceFailure.Kind.FENCED, unknown.formatted(served.gate.name(), user.rid(), user.epoch()));
+                    if (reply.hasFailure()) {
+                        sessions.remove(asked.getOpener(), session);
+                    }
                     request.reply(reply.build());
                 });
     }

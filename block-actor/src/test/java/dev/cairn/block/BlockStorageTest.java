@@ -2,6 +2,7 @@ package dev.cairn.block;
 
 import dev.cairn.block.simulated.SimulatedDevice;
 import java.util.List;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Semaphore;
 import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
 import org.apache.pekko.actor.testkit.typed.javadsl.TestProbe;
@@ -56,6 +57,29 @@ class BlockStorageTest {
         discard(MOUNT, new Extent(100, 600), probe);
         probe.expectMessage(DONE);
         assertThat(discarded()).containsExactly(new Extent(100, 256), new Extent(356, 256), new Extent(612, 88));
+    }
+
+    /// A refusal takes no time, and would make the pieces so large that one of them holds up a slow device for seconds.
+    @Test
+    void refused_discards_do_not_enlarge_the_pieces() {
+        var pieces = new ConcurrentLinkedQueue<Long>();
+        var large = DeviceGate.start(KIT.system(), new ForwardingDevice(device) {
+            @Override
+            public long discardBytesAtOnce() {
+                return Long.MAX_VALUE;
+            }
+
+            @Override
+            public void discard(Extent blocks) {
+                pieces.add(blocks.count());
+            }
+        });
+        large.fence(OTHER.rid(), OTHER.epoch()).toCompletableFuture().join();
+        for (var user : List.of(OTHER, MOUNT)) {
+            large.discard(user, List.of(new Extent(0, 1 << 16)), () -> probe.ref().tell(DONE));
+            probe.expectMessage(DONE);
+        }
+        assertThat(pieces.element()).isEqualTo(256);
     }
 
     @Test

@@ -34,6 +34,14 @@ class DeviceClaimTest {
     }
 
     @Test
+    void a_machine_that_has_released_the_devices_writes_no_more() throws DeviceException {
+        var claim = DeviceClaim.take(device, FSID, HERE, PATIENT);
+        claim.close();
+
+        assertThatThrownBy(claim::check).isInstanceOf(DeviceException.class).hasMessageContaining("has released");
+    }
+
+    @Test
     void a_killed_node_is_succeeded_at_once_at_its_place() throws DeviceException {
         try (var _ = DeviceClaim.take(device, FSID, HERE, INTERVAL)) {
             DeviceClaim.take(device.restart(), FSID, HERE, PATIENT).close();

@@ -18,8 +18,13 @@ import dev.cairn.block.IoPriority;
 import dev.cairn.block.ShutOutException;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.proto.DeviceFailure;
+import dev.cairn.proto.DeviceLabel;
+import dev.cairn.proto.DeviceReply;
+import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.DeviceSession;
 import dev.cairn.proto.FindMount;
+import dev.cairn.proto.OpenDevice;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -45,6 +50,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
@@ -215,6 +221,19 @@ class RemoteDeviceTest {
     void who_is_unknown_to_the_server_does_not_get_in() {
         known = false;
         assertThatThrownBy(() -> open().write(0, filled(1, 1))).isInstanceOf(FencedException.class).hasMessageContaining("does not know mount");
+    }
+
+    @Test
+    void a_refused_open_lets_no_call_through() {
+        known = false;
+        var link = client.link().toCompletableFuture().join();
+        var open = OpenDevice.newBuilder().setRid(MOUNT.rid()).setEpoch(MOUNT.epoch()).setDevice(DeviceLabel.Role.DATA);
+        var discard = new Extent(100, 1).toMessage();
+        var replies = Stream.of(DeviceRequest.newBuilder().setOpen(open), DeviceRequest.newBuilder().setDiscard(discard))
+                .map(request -> link.ask(DeviceService.NUMBER, request.setOpener(7).build(), DeviceReply.parser()).toCompletableFuture().join());
+
+        assertThat(replies.map(reply -> reply.getFailure().getKind())).containsExactly(DeviceFailure.Kind.FENCED, DeviceFailure.Kind.NOT_OPEN);
+        assertThat(medium.history()).isEmpty();
     }
 
     @Test

@@ -291,8 +291,9 @@ public final class ChunkIo {
         transfer.memory.retain();
         long beganNanos = nowNanos();
         var reply = device.ask(call);
-        var _ = reply.whenComplete((_, _) -> {
-            if (transfer.operation instanceof DeviceOperation.Write write && write.priority() == IoPriority.STREAM && !write.durable()) {
+        var _ = reply.whenComplete((_, failure) -> {
+            if (failure == null && transfer.operation instanceof DeviceOperation.Write write && write.priority() == IoPriority.STREAM
+                    && !write.durable()) {
                 writeLatencies.record(transfer.device.getNr(), nowNanos() - beganNanos);
                 streamRoundTripNanos = device.open(user).roundTripNanos();
             }

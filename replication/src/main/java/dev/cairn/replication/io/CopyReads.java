@@ -318,7 +318,7 @@ final class CopyReads implements AutoCloseable {
             }
             end(read, transfers.outcomes().getFirst());
             if (latencies != null) {
-                latencies.answered(read.copy().device(), read.tookNanos, io.nowNanos());
+                latencies.answered(read.copy().device(), transfers.outcomes().getFirst(), read.tookNanos, io.nowNanos());
             }
         }
         return stale || soonest == Long.MAX_VALUE ? ChunkIo.Steps.DONE : soonest;

@@ -24,7 +24,11 @@ final class ReadLatencies {
         patienceNanosMin = patienceMin.toNanos();
     }
 
-    synchronized void answered(int deviceNr, long tookNanos, long nowNanos) {
+    synchronized void answered(int deviceNr, ChunkIo.Outcome outcome, long tookNanos, long nowNanos) {
+        // A refusal comes at once, and says nothing about the disk.
+        if (outcome == ChunkIo.Outcome.Plain.STALE || outcome == ChunkIo.Outcome.Plain.ABANDONED) {
+            return;
+        }
         var before = byDevice.get(deviceNr);
         long mean = before == null || nowNanos - before.sampledAtNanos > AVOID_NANOS ? tookNanos : before.meanNanos;
         byDevice.put(deviceNr, new Latency(mean + (tookNanos - mean) / SMOOTHING, nowNanos));

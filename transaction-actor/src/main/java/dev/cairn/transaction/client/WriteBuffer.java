@@ -223,11 +223,13 @@ final class WriteBuffer {
 
     void ended(Batch batch, @Nullable DeviceException failure, long nowNanos) {
         running--;
-        throughput.ended(batch.bytes, nowNanos);
         batch.state = failure == null ? State.DONE : State.FAILED;
         batch.failure = failure;
         if (failure == null) {
+            throughput.ended(batch.bytes, nowNanos);
             batches.remove(batch);
+        } else {
+            throughput.cancelled();
         }
         if (failure == null || closed) {
             replaceMemory(batch, TransferMemory.NONE);

@@ -2,6 +2,7 @@ package dev.cairn.transaction.client;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.UnreachableException;
 import dev.cairn.transaction.client.WriteBuffer.Batch;
 import java.lang.foreign.MemorySegment;
 import java.util.Comparator;
@@ -98,6 +99,23 @@ class WriteBufferTest {
 
         assertThat(stream(64 * MIB)).isGreaterThan(0.9);
         assertThat(longestDrainNanos).isLessThan(140 * MILLISECOND + transferNanos(MIB));
+    }
+
+    @Test
+    void refused_writes_do_not_pass_for_a_fast_link() {
+        nanosPerByte = 500;
+        assertThat(buffer.add(1L << 40, PIECE)).isPositive();
+        var batch = buffer.due();
+        for (int tries = 0; tries < 100; tries++) {
+            buffer.began(batch, nowNanos);
+            buffer.ended(batch, new UnreachableException("the link is lost", null), nowNanos);
+        }
+        buffer.began(batch, nowNanos);
+        buffer.ended(batch, null, nowNanos);
+
+        stream(16 * MIB);
+
+        assertThat(longestDrainNanos).isLessThan(transferNanos(3 * MIB));
     }
 
     @Test
