@@ -33,7 +33,7 @@ class CopyHistoryTest {
         assertThat(seeds.assertSound(1, HISTORIES)).as("what the histories have met").containsKeys("jobs", "commits with reports",
                 "merges with reports", "committed blocks moved", "mounts gone", "lost devices", "losses of all power", "verifications",
                 "claims of survival", "claims of failed health", "late errors", "lost writes", "misdirected writes", "clones",
-                "disks reverted while running", "dead partners of reverted disks");
+                "disks reverted while running", "dead partners of reverted disks", "refused flushes", "range flushes beside a write-back");
     }
 
     @Test

@@ -31,8 +31,39 @@ import java.util.stream.IntStream;
 class Disk {
     static final int FIRST_BYTE = 64 << 10;
     private static final int SECTOR_CELLS = Code.SECTOR_BYTES / CELL_BYTES;
+    /// Long enough for a whole commit to overtake a write-back.
+    private static final int WRITE_BACK_LATENCIES_MAX = 8;
 
     private record Image(int[] cells, long generation) {}
+
+    /// For the gate of one opening.
+    private final class GateMachine implements SimulatedGate.Machine {
+        @Override
+        public long nowNanos() {
+            return history.time.nowNanos();
+        }
+
+        @Override
+        public void after(long nanos, Runnable task) {
+            var at = gate;
+            history.time.after(nanos, history.time.always, () -> {
+                if (gate == at) {
+                    task.run();
+                }
+            });
+        }
+
+        @Override
+        public long writeBackNanos() {
+            history.count("write-backs");
+            return history.upTo(WRITE_BACK_LATENCIES_MAX * history.latencyNanos);
+        }
+
+        @Override
+        public boolean hidesRefusals() {
+            return history.omits(Omission.REFUSAL_IS_NO_FLUSH);
+        }
+    }
 
     Node node;
     final ByteString uuid;
@@ -56,6 +87,8 @@ class Disk {
     int callsToHang;
     int callsToHold;
     int linksToBreak;
+    /// Whether the node often doubts a link when a call's turn has come, and refuses the call.
+    boolean doubtsLinks;
     boolean failsFlush;
     boolean destroyed;
     /// Whether the disk remembers which damage readers have met.
@@ -107,7 +140,7 @@ class Disk {
     void open() {
         generation = revertedTo == 0 ? generation : revertedTo;
         revertedTo = 0;
-        gate = destroyed ? null : new SimulatedGate();
+        gate = destroyed ? null : new SimulatedGate(history.hasWriteBacks ? new GateMachine() : null);
         opening += history.omits(Omission.FLUSH_IN_THE_SAME_OPENING) && opening > 0 ? 0 : 1;
         wantedVersion = 0;
         confirmedVersion = 0;
@@ -306,7 +339,14 @@ class Disk {
         }
         inside.add(transfer);
         var at = gate;
-        Runnable submit = () -> at.submit(call, (range, ended) -> start(transfer, at, range, ended), why -> answer(transfer, why));
+        var guarded = new DeviceCall(call.user(), call.operation(), call.mapVersion(), call.session(), call.deadline(), () -> {
+            if (doubtsLinks && transfer.link.isRemote() && history.oneIn(call.operation().flushes() ? 3 : 12)) {
+                history.say(() -> "%s refuses %x its %s".formatted(this, call.user().rid(), transfer));
+                history.count(call.operation().flushes() ? "refused flushes" : "refused transfers");
+                throw new UnreachableException("the link is lost, or may be", null);
+            }
+        });
+        Runnable submit = () -> at.submit(guarded, (range, ended) -> start(transfer, at, range, ended), why -> answer(transfer, why));
         if (call.session() == 0) {
             submit.run();
         } else {
@@ -316,6 +356,9 @@ class Disk {
     }
 
     private void start(Link.Transfer transfer, SimulatedGate at, Extent flushedRange, Consumer<DeviceException> ended) {
+        if (history.hasWriteBacks && flushedRange != null) {
+            history.count("range flushes beside a write-back");
+        }
         if (errorNanos > 0 && meetsBadSector(transfer) && history.time.nowNanos() > retriesUntil) {
             retriesSince = history.time.nowNanos();
             retriesUntil = retriesSince + errorNanos;
@@ -429,6 +472,7 @@ class Disk {
         callsToHang = 0;
         callsToHold = 0;
         linksToBreak = 0;
+        doubtsLinks = false;
         failsFlush = false;
         unreadable.clear();
     }

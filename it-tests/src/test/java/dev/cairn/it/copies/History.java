@@ -91,6 +91,8 @@ final class History extends World {
         thinkNanos = (500 + random.nextInt(2000)) * MILLI;
         fills = random.nextInt(8) == 0;
         ages = flavour == Flavour.HARSH && ((omits(Omission.NONE) && seed % 2 == 0) || omission.race == Faults.Race.MOVE_OF_ROT);
+        hasWriteBacks = (flavour == Flavour.GENTLE || flavour == Flavour.HARSH)
+                && (omission == Omission.REFUSAL_IS_NO_FLUSH || (omission == Omission.NONE && Math.floorMod(seed, 7) < 3));
     }
 
     static History withParity(long seed, Omission omission, Consumer<String> log) {
@@ -151,6 +153,7 @@ final class History extends World {
     Disk newDisk(Node node, int bytes) {
         var disk = install(new Disk(this, node, disks.size(), bytes));
         disk.notesDamage = ages;
+        disk.doubtsLinks = hasWriteBacks;
         return disk;
     }
 

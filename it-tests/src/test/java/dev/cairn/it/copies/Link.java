@@ -125,7 +125,7 @@ final class Link implements DeviceAccess {
         view = new ForwardingDevice(disk.direct(disk.cached)) {
             @Override
             public boolean isRemote() {
-                return disk.node != caller.node();
+                return Link.this.isRemote();
             }
         };
     }
@@ -193,6 +193,10 @@ final class Link implements DeviceAccess {
         }
         boolean early = operation instanceof DeviceOperation.Write && history.omits(Omission.WRITE_WAITS_FOR_EACH_COPY);
         return early ? CompletableFuture.completedFuture(null) : transfer.reply;
+    }
+
+    boolean isRemote() {
+        return disk.node != caller.node();
     }
 
     /// False for a call of a link that a later one has replaced.

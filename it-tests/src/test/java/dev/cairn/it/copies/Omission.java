@@ -15,6 +15,8 @@ enum Omission {
     WRITE_SKIPS_MISSING_BLOCKS(Kind.INVARIANT),
     /// A node that restarts names its former opening.
     FLUSH_IN_THE_SAME_OPENING(Kind.INVARIANT),
+    /// A gate's queue hears that a refused call is done, and so forgets ranges that nothing has flushed.
+    REFUSAL_IS_NO_FLUSH(Kind.INVARIANT),
     /// Reports reach the server only after the commit.
     REPORT_WITH_THE_COMMIT(Kind.INVARIANT),
     REPORT_WITH_THE_MERGE(Kind.INVARIANT),

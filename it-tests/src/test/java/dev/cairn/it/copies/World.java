@@ -41,6 +41,8 @@ abstract class World {
     long harmedAtNanos;
     /// Of each mount.
     int copyJobsMax = 1;
+    /// Whether the gates schedule write-backs, as those of real disks do. Otherwise every flush is a range flush.
+    boolean hasWriteBacks;
     private final Map<ByteString, Disk> disksByUuid = new HashMap<>();
     private final Consumer<String> log;
     private boolean hasAllRules;
