@@ -13,7 +13,7 @@ groups:
       # Several nodes report what concerns the whole volume. Those series lose their instance, so that their alerts fire once.
       # A node that reaches no quorum has a problem of its own, as long as the server answers another node.
       - record: cairn:condition
-        expr: max without (instance) (cairn:instance_condition{name=~"slot-(down|out|recovering|behind)|slots-cut|server-trouble|journal-unprotected|device-out|too-few-copies|conversion-stalled|reserve-missing|rebuild-room-low|copies-unreachable|data-unreadable|repair-stalled|bad-blocks|scrub-overdue|nearly-full|node-silent|address-.*|(meta)?data-low|limit-exceeded|snapshot-missed|numbers-low|copy-damaged|no-agent|tier-.*|mirror-.*|verify-overdue|history-expiry|locks-expiring"} or (cairn:instance_condition{name="slots-missing"} unless on (job, volume) cairn_server_answers * on (job, instance) group_left (volume) cairn:volume == 1)) or ignoring (instance) cairn:instance_condition
+        expr: max without (instance) (cairn:instance_condition{name=~"slot-(down|out|recovering|behind)|slots-cut|server-trouble|journal-unprotected|device-out|too-few-copies|conversion-stalled|reserve-missing|rebuild-room-low|copies-unreachable|data-unreadable|repair-stalled|bad-blocks|scrub-overdue|nearly-full|node-silent|address-.*|(meta)?data-low|limit-exceeded|snapshot-missed|restore-interrupted|numbers-low|copy-damaged|no-agent|tier-.*|mirror-.*|verify-overdue|history-expiry|locks-expiring"} or (cairn:instance_condition{name="slots-missing"} unless on (job, volume) cairn_server_answers * on (job, instance) group_left (volume) cairn:volume == 1)) or ignoring (instance) cairn:instance_condition
 
       # A node that has no server reports a total of 0.
       - record: cairn:blocks

@@ -77,7 +77,7 @@ public final class ReaderFilter {
             fields(RegisterMount.getDescriptor(), "fresh seqs takes_part_in_cuts read_only"),
             fields(HeldLock.getDescriptor(), "released_by"),
             fields(ReleaseLock.getDescriptor(), "changed"),
-            fields(FindUsers.getDescriptor(), "grew write_back_inos written_ino"),
+            fields(FindUsers.getDescriptor(), "grew write_back_inos written_ino counts_readers"),
             fields(InUse.getDescriptor(), "knows_writers"),
             fields(ContentsWait.getDescriptor(), "nr write node agent"),
             fields(FollowMap.getDescriptor(), """

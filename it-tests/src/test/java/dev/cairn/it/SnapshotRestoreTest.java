@@ -16,6 +16,7 @@ import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.ScratchFile;
 import dev.cairn.transaction.Errno;
 import dev.cairn.trees.restore.RestoreExecutor;
+import dev.cairn.trees.restore.RestoreHolder;
 import dev.cairn.trees.restore.RestorePlan;
 import dev.cairn.trees.restore.RestorePlanner;
 import java.io.IOException;
@@ -147,11 +148,12 @@ class SnapshotRestoreTest extends OnTwoMounts {
         onOtherMount("umask 022; chmod 700 t/*; touch t/{spared,quiet}/sub/f");
         var scope = new RestorePlan.Scope(a.resolve(".snapshots/good"), a, List.of(Path.of("t")), true, false);
         var failed = new ArrayList<Path>();
-        try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch)) {
+        try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch);
+                var holder = new RestoreHolder(scope.snapshot(), scope.names(), false)) {
             new RestorePlanner(plan, true, () -> {}).plan();
             cairn(a, "snapshot", "create", "undo").orFail();
             onOtherMount("umask 022; echo secret | tee t/{arrived,edited,spared}/sub/f");
-            new RestoreExecutor(plan, 2, new Failures(failed)).run(a);
+            new RestoreExecutor(plan, 2, holder, new Failures(failed)).run(a);
         }
         assertThat(onOtherMount("stat -c %a t/{arrived,edited,spared,quiet}").lines()).containsExactly("700", "700", "700", "755");
         assertThat(failed).contains(a.resolve("t/arrived"), a.resolve("t/edited"), a.resolve("t/spared"));

@@ -5,17 +5,23 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.util.JsonFormat;
 import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.linux.HeldFile;
+import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.MapExtentsReply;
+import dev.cairn.proto.RestoreHoldChange.Outcome;
 import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.SnapshotRestored;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.ScratchFile;
 import dev.cairn.trees.restore.RestoreExecutor;
+import dev.cairn.trees.restore.RestoreHolder;
 import dev.cairn.trees.restore.RestorePlan;
 import dev.cairn.trees.restore.RestorePlanner;
+import dev.cairn.trees.tree.FileHandle;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -97,45 +103,48 @@ class TakeBackTest extends OnTwoMounts {
         assertThat(Files.isSameFile(b.resolve("t/one"), b.resolve("t/two"))).isTrue();
     }
 
-    /// The reader keeps the restore waiting where the name is missing, and the temporary file has half of the blocks.
-    private void killAfterTheRemoval() throws IOException {
-        shell("mkdir t; head -c 24M /dev/urandom >t/file");
-        cairn(a, "snapshot", "create", "good").orFail();
-        shell("dd if=/dev/zero of=t/file bs=1M count=12 conv=notrunc status=none");
-        leaveFree(8);
-        try (var _ = Files.newInputStream(a.resolve("t/file"))) {
-            shell("'%s' snapshot restore good t & while [ -e t/file ]; do kill -0 $!; sleep .05; done; kill -9 $!; wait; ls t/.cairn-*"
-                    .formatted(TestVolume.launcher()));
+    private String snapshots() {
+        return cairn(b, "snapshot", "list").orFail().out();
+    }
+
+    /// A descriptor with O_PATH is no open file, but keeps the file's blocks.
+    @Test
+    void a_restore_whose_blocks_do_not_come_copies_nothing_and_keeps_its_hold_for_the_undo() throws IOException {
+        overwritePartly();
+        try (var _ = HeldFile.open(a.resolve("t/file"))) {
+            var run = cairn(a, "snapshot", "restore", "good", "t");
+            assertThat(run.code()).isOne();
+            assertThat(run.out() + run.err()).contains("copy 0B", "copied 0B", "stays held");
         }
-    }
+        assertThat(snapshots()).contains("snapshot good is held by the restore of /t by uid 0");
 
-    @Test
-    void the_same_command_finishes_a_killed_restore() throws IOException {
-        killAfterTheRemoval();
-        awaitForecast("good t", 0);
-        assertThat(restore("good t").getCopiedBytes()).isZero();
-        assertAsIn("good");
-    }
-
-    @Test
-    void a_killed_restore_can_be_undone() throws IOException {
-        killAfterTheRemoval();
         var before = shell("cd .snapshots; ls -d before-restore-*").strip();
-        awaitForecast("--undo good " + before + " t", 0);
         restore("--undo good " + before + " t");
         assertAsIn(before);
+        assertThat(snapshots()).doesNotContain("is held");
     }
 
     @Test
-    void an_open_reader_keeps_its_bytes_and_the_volume_does_not_fill() throws IOException {
-        shell("mkdir t; head -c 16M /dev/urandom >t/file");
+    void open_files_stay_as_they_are_unless_the_plan_has_room_for_their_copies() throws IOException {
+        shell("mkdir t; for name in closed open linked deleted; do head -c 12M /dev/urandom >t/$name; done; head -c 1M t/open >t/small");
+        shell("ln t/linked t/link");
         cairn(a, "snapshot", "create", "good").orFail();
-        shell("echo junk | dd of=t/file conv=notrunc status=none");
-        byte[] junk = Files.readAllBytes(a.resolve("t/file"));
+        shell("for name in closed open linked small; do echo junk 1<>t/$name; done");
+        var junkSums = shell("md5sum t/open t/link*");
         leaveFree(8);
-        try (var reader = Files.newInputStream(b.resolve("t/file"))) {
-            assertThat(cairn(a, "snapshot", "restore", "good", "t").err()).contains("newer version open", "'cairn snapshot hold good ");
-            assertThat(reader.readAllBytes()).isEqualTo(junk);
+        try (var _ = Files.newInputStream(b.resolve("t/open")); var _ = Files.newInputStream(a.resolve("t/linked"));
+                var _ = Files.newInputStream(b.resolve("t/deleted")); var _ = Files.newInputStream(b.resolve("t/small"))) {
+            shell("rm t/deleted");
+            var forecast = cairn(a, "snapshot", "restore", "--dry-run", "good", "t");
+            var run = cairn(a, "snapshot", "restore", "good", "t");
+            for (var said : List.of(forecast, run)) {
+                assertThat(said.code()).isOne();
+                assertThat(said.err().lines().filter(line -> line.contains("newer version open"))).hasSize(4);
+                assertThat(said.out()).contains("replace 2", "copy 1020K");
+            }
+            assertThat(run.out()).contains("copied 1020K");
+            assertThat(shell("md5sum t/open t/link*")).isEqualTo(junkSums);
+            shell("for name in closed small; do cmp t/$name .snapshots/good/t/$name; done");
         }
         awaitForecast("good t", 0);
         restore("good t");
@@ -143,15 +152,47 @@ class TakeBackTest extends OnTwoMounts {
     }
 
     @Test
-    void an_undo_brings_back_the_name_that_a_reader_has_kept_missing() throws IOException {
+    void a_file_that_is_opened_after_the_plan_keeps_its_name() throws IOException {
         overwritePartly();
+        var junk = shell("md5sum t/file");
+        var readers = new ArrayList<FileHandle>();
+
+        assertThatThrownBy(() -> restoreWatched(() -> {
+            try {
+                readers.add(new FileHandle(b.resolve("t/file"), Libc.O_RDONLY));
+            } catch (IOException e) {
+                throw new UncheckedIOException(e);
+            }
+        })).hasMessageContaining("opened it since the plan");
+        readers.forEach(FileHandle::close);
+        assertThat(shell("md5sum t/file; ls -A t")).isEqualTo(junk + "file\n");
+    }
+
+    @Test
+    void only_the_files_that_give_blocks_are_removed_first() throws IOException {
+        shell("mkdir t; head -c 16M /dev/urandom >t/one; ln t/one t/two; echo old >t/whole");
+        cairn(a, "snapshot", "create", "good").orFail();
+        shell("echo junk 1<>t/one; echo new >t/whole");
         leaveFree(8);
-        try (var _ = Files.newInputStream(b.resolve("t/file"))) {
-            assertThat(cairn(a, "snapshot", "restore", "good", "t").err()).contains("newer version open");
-        }
-        var before = shell("cd .snapshots; ls -d before-restore-*").strip();
-        restore("--undo good " + before + " t");
-        assertAsIn(before);
+
+        assertThat(shell("""
+                '%s' snapshot restore good t & while kill -0 $! 2>/dev/null; do [ -e t/whole ] || echo missing; done; wait $!
+                """.formatted(TestVolume.launcher()))).contains("files are removed before").doesNotContain("missing");
+        assertAsIn("good");
+    }
+
+    @Test
+    void the_check_of_a_restored_image_skips_its_holes_and_sees_what_was_written_into_them() throws IOException {
+        shell("mkdir t; head -c 8K /dev/urandom >t/image; truncate -s 1T t/image");
+        cairn(a, "snapshot", "create", "good").orFail();
+        shell("rm t/image");
+        restore("good t");
+        var write = "dd if=/dev/%s of=t/image bs=4K seek=99M count=1 conv=notrunc status=none; touch -r .snapshots/good/t/image t/image";
+        shell(write.formatted("zero"));
+        assertThat(shell("timeout 60 '%s' snapshot restore --dry-run good t".formatted(TestVolume.launcher())))
+                .contains("nothing to restore");
+        shell(write.formatted("urandom"));
+        assertThat(restore("--dry-run good t").getReplaced()).isOne();
     }
 
     private void overwritePartly() {
@@ -197,10 +238,11 @@ class TakeBackTest extends OnTwoMounts {
     /// Restores `t`, and runs the action whenever a temporary file has got contents.
     private void restoreWatched(Runnable action) throws IOException {
         var scope = new RestorePlan.Scope(a.resolve(".snapshots/good"), a, List.of(Path.of("t")), false, false);
-        try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch)) {
+        try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch);
+                var holder = new RestoreHolder(scope.snapshot(), scope.names(), false)) {
             plan.takeBlocksBack();
             new RestorePlanner(plan, false, () -> {}).plan();
-            new RestoreExecutor(plan, 0, new RestoreExecutor.Listener() {
+            var executor = new RestoreExecutor(plan, 0, holder, new RestoreExecutor.Listener() {
                 @Override
                 public void done(RestoreStep step) {}
 
@@ -216,7 +258,12 @@ class TakeBackTest extends OnTwoMounts {
                 public void failed(Path path, String why) {
                     throw new AssertionError(path + " is blamed: " + why);
                 }
-            }).run(a);
+            });
+            try {
+                executor.run(a);
+            } finally {
+                holder.end(Outcome.NAMES_MISSING);
+            }
         }
     }
 

@@ -154,6 +154,11 @@ public enum SnapshotKind {
         };
     }
 
+    /// Whether the snapshot would be deleted at once if nobody held it.
+    public static boolean hasExpired(SnapshotInfo snapshot, SnapshotList all, long nowSeconds) {
+        return goneBySeconds(snapshot.toBuilder().clearHeld().build(), all, nowSeconds).orElse(Long.MAX_VALUE) <= nowSeconds;
+    }
+
     /// Whether the snapshot will be gone within [#TURN_MAX]. A schedule may keep a monthly one for years.
     public static boolean goesSoon(SnapshotInfo snapshot, SnapshotList all, long nowSeconds) {
         return goneBySeconds(snapshot, all, nowSeconds).orElse(Long.MAX_VALUE) <= nowSeconds + TURN_MAX.toSeconds();

@@ -25,7 +25,8 @@ public final class UndoSnapshots {
     }
 
     private static List<SnapshotInfo> own(SnapshotInfoOrBuilder wanted, List<SnapshotInfo> existing) {
-        return existing.stream().filter(other -> !other.getHeld() && EXPIRING_UNDO.includes(other, SnapshotKind.ownerOf(wanted))).toList();
+        return existing.stream().filter(other -> EXPIRING_UNDO.includes(other, SnapshotKind.ownerOf(wanted)))
+                .filter(other -> !RestoreHolds.isHeldByOperator(other)).toList();
     }
 
     /// Whether an ordinary user may make or delete this snapshot.

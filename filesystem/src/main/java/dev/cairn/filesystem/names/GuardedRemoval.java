@@ -20,6 +20,8 @@ import org.jspecify.annotations.Nullable;
 public final class GuardedRemoval {
     /// Its value is the inode's number in decimal, so it means nothing in an undeleted file, which has another number.
     private static final byte[] MARK = "cairn.hide.removed-by-restore".getBytes(StandardCharsets.US_ASCII);
+    /// The same, for a file whose blocks the restore waits for.
+    private static final byte[] DONOR_MARK = "cairn.hide.donor-of-restore".getBytes(StandardCharsets.US_ASCII);
 
     private GuardedRemoval() {}
 
@@ -53,15 +55,19 @@ public final class GuardedRemoval {
         return live;
     }
 
-    /// An open(2) may have looked the name up already. It must not get a file whose writes vanish at its close.
-    public static void mark(Tx tx, Inode inode, Time now) {
+    /// An open(2) may have looked the name up already. It must not get a file whose writes vanish at its close, or whose
+    /// blocks the restore is waiting for.
+    public static void mark(Tx tx, Inode inode, RestoreGuard guard, Time now) {
         if (inode.isRegular() && inode.nlink == 1) {
             Xattrs.set(tx, inode.ino, MARK, markOf(inode), 0, false, now);
+            if (guard.getCountsReaders()) {
+                Xattrs.set(tx, inode.ino, DONOR_MARK, markOf(inode), 0, false, now);
+            }
         }
     }
 
-    public static boolean hasRemoved(ReadTx tx, Inode inode) {
-        return inode.nlink == 0 && Arrays.equals(Xattrs.valueOrNull(tx, inode, MARK), markOf(inode));
+    public static boolean refusesOpen(ReadTx tx, Inode inode, boolean writes) {
+        return inode.nlink == 0 && Arrays.equals(Xattrs.valueOrNull(tx, inode, writes ? MARK : DONOR_MARK), markOf(inode));
     }
 
     private static byte[] markOf(Inode inode) {

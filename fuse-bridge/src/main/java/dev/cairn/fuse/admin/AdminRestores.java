@@ -19,6 +19,7 @@ import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.RestoreHolds;
 import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Tx;
@@ -39,11 +40,29 @@ final class AdminRestores {
             // An ordinary user can have only the snapshots that expire.
             change = change.toBuilder().setCreate(change.getCreate().toBuilder().clearManual()).build();
         }
-        if (!isOfOwnUndo(call, change)) {
+        if (change.hasRestoreHold()) {
+            var signed = change.toBuilder();
+            signed.getRestoreHoldBuilder().getHoldBuilder().setUid(call.request.buffer.uid()).setOfOperator(call.isOperator());
+            change = signed.build();
+        }
+        // Whoever can open the snapshots can restore.
+        if (!(change.hasRestoreHold() ? call.request.buffer.isAboutSnapshotsDirectory() : isOfOwnUndo(call, change))) {
             call.requireOperator();
         }
-        reply.setSnapshotsChanged(call.request.calls.client.snapshots.change(change));
+        var changed = call.request.calls.client.snapshots.change(change).toBuilder();
+        reply.setSnapshotsChanged(changed.hasSnapshot() ? changed.setSnapshot(asSeenByCaller(call, changed.getSnapshot())) : changed);
         call.request.calls.kernelCache.attributesChanged(SnapshotNodes.DIRECTORY_NODE);
+    }
+
+    static void getSnapshots(AdminCall call, AdminReply.Builder reply) {
+        var list = call.request.calls.client.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest().clearDescribeBlocks());
+        reply.setSnapshots(list.toBuilder().clearSnapshots()
+                .addAllSnapshots(list.getSnapshotsList().stream().map(snapshot -> asSeenByCaller(call, snapshot)).toList()));
+    }
+
+    private static SnapshotInfo asSeenByCaller(AdminCall call, SnapshotInfo snapshot) {
+        return snapshot.getRestoreHoldsCount() == 0 || call.isOperator() ? snapshot
+                : RestoreHolds.asSeenBy(call.request.buffer.uid(), snapshot);
     }
 
     private static boolean isOfOwnUndo(AdminCall call, ChangeSnapshots change) {
@@ -71,7 +90,7 @@ final class AdminRestores {
 
     static void findWriters(AdminCall call, AdminReply.Builder reply) {
         call.request.mayWait();
-        reply.setWriters(RemovalGuard.writers(call.request.calls, call.ino()));
+        reply.setWriters(RemovalGuard.writers(call.request.calls, call.ino(), call.asked.getFindWriters().getCountsReaders()));
     }
 
     /// A file in a snapshot can be opened only for reading, so the request proves the right to its contents.

@@ -74,9 +74,7 @@ final class AdminTable {
             case LIST_DELETED -> new Row(LOOK, OPERATOR, AdminScans::deleted);
             case SUM_TREE -> new Row(LOOK, ANYONE, AdminScans::sumTree);
 
-            case GET_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, (call, reply) ->
-                    reply.setSnapshots(call.request.calls.client.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest()
-                            .clearDescribeBlocks())));
+            case GET_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminRestores::getSnapshots);
             case CHANGE_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminRestores::changeSnapshots);
             case RESTORE_OFFLINE -> new Row(SNAPSHOTS, ANYONE, AdminRestores::restoreOffline);
             // By restoring and deleting again and again, a user could keep any readable data from expiring.

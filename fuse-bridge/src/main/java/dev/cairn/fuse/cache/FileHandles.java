@@ -162,9 +162,13 @@ public final class FileHandles {
         return file != null && file.accessMode != FuseProtocol.O_RDONLY;
     }
 
-    /// Looks at all open files.
     public boolean isOpenForWriting(long ino) {
-        return files.values().stream().anyMatch(file -> file.ino == ino && file.accessMode != FuseProtocol.O_RDONLY);
+        return isOpen(ino, false);
+    }
+
+    /// Looks at all open files.
+    public boolean isOpen(long ino, boolean countsReaders) {
+        return files.values().stream().anyMatch(file -> file.ino == ino && (countsReaders || file.accessMode != FuseProtocol.O_RDONLY));
     }
 
     /// Whether the gateway has the file open for writing, and its FLUSH is still to come. Looks at all open files.

@@ -78,7 +78,7 @@ final class OpenCall implements Call {
         Calls calls = request.calls;
         boolean writes = (flags & O_ACCMODE) != O_RDONLY;
         if (writes && (request.isInSnapshot() || calls.client.isReader())) throw Errno.EROFS.failure();
-        if (writes && GuardedRemoval.hasRemoved(tx, inode)) throw Errno.ESTALE.failure();
+        if (GuardedRemoval.refusesOpen(tx, inode, writes)) throw Errno.ESTALE.failure();
         // A program that was removed for a flaw must not go on giving privileges. Its bits stay visible, so backups and restores keep them.
         if (request.isInSnapshot() && (flags & FMODE_EXEC) != 0 && givesPrivileges(tx, inode)) throw Errno.EACCES.failure();
         boolean retained = !request.isInSnapshot() && Retention.holds(tx, inode);

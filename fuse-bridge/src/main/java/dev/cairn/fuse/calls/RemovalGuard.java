@@ -22,8 +22,8 @@ import org.jspecify.annotations.Nullable;
 
 /// Makes one UNLINK, RMDIR or RENAME conditional. The call still comes through the kernel, which checks the caller's rights.
 ///
-/// It fails with ECANCELED if the file has changed ([GuardedRemoval]), ETXTBSY if the file is open for writing on any machine, ENOLINK if
-/// a machine does not answer, and ENODATA if the snapshot has been deleted.
+/// It fails with ECANCELED if the file has changed ([GuardedRemoval]), ETXTBSY if the file is open on any machine, ENOLINK if
+/// a machine does not answer, and ENODATA if the snapshot has been deleted. Readers count only if the guard says so.
 @NullMarked
 public final class RemovalGuard {
     /// A node that restarts may need the held locks before it can answer.
@@ -75,7 +75,7 @@ public final class RemovalGuard {
             });
             var locks = pin.holdLocks();
             pin.release();
-            var answer = askOthers(request.calls, guard.getIno());
+            var answer = askOthers(request.calls, guard.getIno(), guard.getCountsReaders());
             try {
                 var writers = await(answer, HOLD_MAX);
                 if (writers.isPresent()) {
@@ -112,24 +112,25 @@ public final class RemovalGuard {
         if (askingRid != request.calls.settings.rid().getAsLong()) {
             throw Errno.ENOLINK.failure();
         }
-        if (request.calls.handles.isOpenForWriting(inode.ino)) {
+        if (request.calls.handles.isOpen(inode.ino, guard.getCountsReaders())) {
             throw Errno.ETXTBSY.failure();
         }
-        GuardedRemoval.mark(tx, inode, now);
+        GuardedRemoval.mark(tx, inode, guard, now);
     }
 
-    /// The answer has the inode if a program on any machine has it open for writing just now.
-    public static UsersFound writers(Calls calls, long ino) {
-        var found = await(askOthers(calls, ino), ANSWER_WITHIN).orElseThrow(Errno.ENOLINK::failure);
-        return calls.handles.isOpenForWriting(ino) ? found.toBuilder().addInos(ino).build() : found;
+    /// The answer has the inode if a program on any machine has it open just now.
+    public static UsersFound writers(Calls calls, long ino, boolean countsReaders) {
+        var found = await(askOthers(calls, ino, countsReaders), ANSWER_WITHIN).orElseThrow(Errno.ENOLINK::failure);
+        return calls.handles.isOpen(ino, countsReaders) ? found.toBuilder().addInos(ino).build() : found;
     }
 
-    private static CompletableFuture<Optional<UsersFound>> askOthers(Calls calls, long ino) {
+    private static CompletableFuture<Optional<UsersFound>> askOthers(Calls calls, long ino, boolean countsReaders) {
         if (!calls.settings.cache().shared()) {
             return CompletableFuture.completedFuture(Optional.of(UsersFound.newBuilder().setKnowsWriters(true).build()));
         }
         var answer = new CompletableFuture<Optional<UsersFound>>();
-        calls.client.submit(new MountEvent.Ask(ServerRequest.newBuilder().setFindUsers(FindUsers.newBuilder().setWrittenIno(ino)).build(),
+        var question = FindUsers.newBuilder().setWrittenIno(ino).setCountsReaders(countsReaders);
+        calls.client.submit(new MountEvent.Ask(ServerRequest.newBuilder().setFindUsers(question).build(),
                 reply -> answer.complete(reply != null && reply.hasUsersFound() ? Optional.of(reply.getUsersFound()) : Optional.empty())));
         return answer;
     }

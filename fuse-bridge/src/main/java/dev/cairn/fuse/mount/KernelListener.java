@@ -89,8 +89,8 @@ public abstract class KernelListener implements MountListener {
     }
 
     @Override
-    public final boolean isOpenForWriting(long ino) {
-        return calls != null && calls.handles.isOpenForWriting(ino);
+    public final boolean isOpen(long ino, boolean countsReaders) {
+        return calls != null && calls.handles.isOpen(ino, countsReaders);
     }
 
     @Override

@@ -91,7 +91,7 @@ public record UndoSnapshot(VolumeCommand command, VolumePath path, String name) 
     }
 
     private static Optional<String> oldest(List<SnapshotInfo> own, String source) {
-        return own.stream().map(SnapshotInfo::getName).filter(other -> !other.equals(source)).findFirst();
+        return own.stream().filter(one -> !one.getHeld()).map(SnapshotInfo::getName).filter(other -> !other.equals(source)).findFirst();
     }
 
     /// The volume compares each file with the snapshot again when it removes the file.

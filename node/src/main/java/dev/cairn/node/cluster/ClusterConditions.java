@@ -33,7 +33,7 @@ public final class ClusterConditions {
     /// These concern the volume too, but only some nodes report them, such as the one that has the server.
     private static final Set<Name> ABOUT_VOLUME = EnumSet.of(Name.DATA_LOW, Name.METADATA_LOW, Name.LIMIT_EXCEEDED, Name.SNAPSHOT_MISSED,
             Name.NUMBERS_LOW, Name.SCRUB_OVERDUE, Name.JOURNAL_UNPROTECTED, Name.NEARLY_FULL, Name.NODE_SILENT,
-            Name.ADDRESS_NO_HOLDER, Name.ADDRESS_NO_STANDBY);
+            Name.ADDRESS_NO_HOLDER, Name.ADDRESS_NO_STANDBY, Name.RESTORE_INTERRUPTED);
 
     private ClusterConditions() {}
 

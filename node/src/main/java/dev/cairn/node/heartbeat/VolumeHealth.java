@@ -15,13 +15,16 @@ import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
+import dev.cairn.proto.RestoreHold;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.SlotReport;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Redaction;
+import dev.cairn.transaction.RestoreHolds;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.mount.MountStatus;
 import io.micrometer.core.instrument.Counter;
@@ -164,6 +167,7 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                     + heldBySnapshots(server.space().getMetadata())));
         }
         if (!server.scheduleTrouble().isEmpty()) found.add(new Condition(Name.SNAPSHOT_MISSED, server.scheduleTrouble()));
+        server.heldByRestores().forEach(snapshot -> ofRestores(snapshot).ifPresent(found::add));
         found.addAll(ofNumbers(server.space()));
         if (server.dataLow()) {
             // The share of this node's own mount will not return, and the line `data` of `status` does not count it as held.
@@ -178,6 +182,18 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                     .about(server.exceeded().stream().map(excess -> Subject.Kind.QUOTA.named(excess.total().text())).toList()));
         }
         found.addAll(ofArchive(server.archive().agents(), server.archive().longestWaitWithSecret()));
+    }
+
+    private static Optional<Condition> ofRestores(SnapshotInfo snapshot) {
+        var interrupted = RestoreHolds.of(snapshot).stream().filter(RestoreHold::getInterrupted).toList();
+        if (interrupted.isEmpty()) return Optional.empty();
+        var what = "an interrupted restore holds snapshot " + snapshot.getName()
+                + (interrupted.stream().anyMatch(RestoreHold::getRemovesFirst) ? ", and files may be missing until it is repeated" : "");
+        var details = RestoreHolds.name(interrupted.getFirst())
+                + (interrupted.size() == 1 ? "" : ", and %d more".formatted(interrupted.size() - 1));
+        return Optional.of(new Condition(Name.RESTORE_INTERRUPTED, Redaction.withDetails(what, details),
+                Name.RESTORE_INTERRUPTED.action.replace("NAME", snapshot.getName()))
+                .about(Subject.Kind.SNAPSHOT.named(snapshot.getName())));
     }
 
     static String waitForTier(SpaceReport space) {

@@ -195,6 +195,9 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         LIMIT_EXCEEDED(Severity.WARNING, "nothing is refused yet: delete something, or raise the limit; 'cairn quota list DIR' shows all limits"),
         /// A snapshot cannot be made, or waits for a mount.
         SNAPSHOT_MISSED(Severity.WARNING, "do what the message says; the server keeps trying"),
+        /// A restore has not reached its end, and still holds its snapshot.
+        RESTORE_INTERRUPTED(Severity.WARNING, "repeat the restore, which 'cairn snapshot list DIR' names; to give it up instead, run "
+                + "'cairn snapshot release NAME DIR'"),
         /// Three quarters of the numbers that snapshots need are used up.
         NUMBERS_LOW(Severity.WARNING, "at the end the files still work, but schedules, restore points and mirrors stop. Before that, "
                 + "mirror the volume to a new one, and promote the mirror; see docs/reference/limits.md"),

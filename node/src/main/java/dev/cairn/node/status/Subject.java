@@ -35,7 +35,7 @@ public record Subject(Kind kind, String name, String node, Cause cause) {
         BIND,
         /// By its time.
         CRASH,
-        SLOT, NODE, TIER, SETTING, MIRROR, QUOTA, TASK, INODE, SPACE;
+        SLOT, NODE, TIER, SETTING, MIRROR, QUOTA, TASK, INODE, SPACE, SNAPSHOT;
 
         public Subject named(Object name) {
             return new Subject(this, name.toString(), "", Cause.UNKNOWN);

@@ -37,7 +37,7 @@ public final class MemoryServer implements ServerAccess {
     public MemoryServer(ServerState state, ActorSystem<?> system) {
         this.system = system;
         status = new ServerStatus(ServerStatus.Phase.SERVING, Optional.empty(), Instant.now(), state.term() + 1, 0, 1, state.report(),
-                false, false, false, List.of(), 0, 0, 0, 0, List.of(), ArchiveStatus.NONE, "", Duration.ZERO, "", List.of());
+                false, false, false, List.of(), 0, 0, 0, 0, List.of(), ArchiveStatus.NONE, "", Duration.ZERO, "", List.of(), List.of());
         system.systemActorOf(behavior(state), "cairn-server", Props.empty());
     }
 

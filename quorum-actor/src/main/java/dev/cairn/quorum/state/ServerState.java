@@ -129,7 +129,7 @@ public final class ServerState {
                     "event %d is of a kind that this version does not know".formatted(event.getNr()));
         }
         event.getMirrorEndedSnapshotsList().forEach(nr -> snapshots.endMirror(nr));
-        if (event.hasSnapshotHold()) snapshots.setHeld(event.getSnapshotHold().getName(), event.getSnapshotHold().getHeld());
+        if (event.hasSnapshotHold()) snapshots.setHolds(event.getSnapshotHold());
         if (event.hasParking()) parking = event.getParking();
         if (event.hasClientKeys()) clientKeys.apply(event.getClientKeys(), event.getNr());
         epochs = epochs.after(event);

@@ -7,12 +7,14 @@ import dev.cairn.proto.CountFreed;
 import dev.cairn.proto.FreedCounted;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.RunRef;
+import dev.cairn.proto.SnapshotHoldChange;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotSummary;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.StoredSnapshots;
+import dev.cairn.transaction.RestoreHolds;
 import dev.cairn.transaction.SnapshotPeriod;
 import java.util.EnumMap;
 import java.util.HashMap;
@@ -72,6 +74,12 @@ public final class SnapshotTable {
     public static Optional<String> againstDeleting(String name, Optional<SnapshotInfo> found, boolean force, boolean compliance,
             long nowSeconds) {
         if (found.isEmpty()) return Optional.of(noSuch(name));
+        var restores = RestoreHolds.of(found.get());
+        if (restores.stream().anyMatch(hold -> !hold.getInterrupted()))
+            return Optional.of("snapshot " + name + " is held by a restore: wait for its end; 'cairn snapshot list DIR' names it");
+        if (!restores.isEmpty())
+            return Optional.of(("snapshot %s is held by an interrupted restore: repeat the restore that 'cairn snapshot list DIR' names, "
+                    + "or end its hold with 'cairn snapshot release %s DIR'").formatted(name, name));
         if (found.get().getHeld())
             return Optional.of("snapshot %s is held: 'cairn snapshot release %s DIR' ends the hold".formatted(name, name));
         if (found.get().getRetainedUntil() <= nowSeconds || (force && !compliance)) return Optional.empty();
@@ -102,9 +110,15 @@ public final class SnapshotTable {
         rows.computeIfPresent(nr, (_, row) -> new Row(row.info.toBuilder().setMirrorEnded(true).build(), row.manifest));
     }
 
-    void setHeld(String name, boolean held) {
+    void setHolds(SnapshotHoldChange holds) {
+        var name = holds.getName();
         var info = named(name).orElseThrow(() -> new IllegalStateException("snapshot " + name + " is held or released but does not exist"));
-        rows.put(info.getNr(), new Row(info.toBuilder().setHeld(held).build(), manifest(info.getNr())));
+        rows.put(info.getNr(), new Row(info.toBuilder().setHeld(holds.getHeld()).setHeldOnlyByRestores(holds.getOnlyByRestores())
+                .clearRestoreHolds().addAllRestoreHolds(holds.getRestoreHoldsList()).build(), manifest(info.getNr())));
+    }
+
+    public List<SnapshotInfo> heldByRestores() {
+        return all().filter(info -> !RestoreHolds.of(info).isEmpty()).toList();
     }
 
     private int index(int nr) {
@@ -121,7 +135,7 @@ public final class SnapshotTable {
     }
 
     public SnapshotSummary summary(SpaceReport space) {
-        var summary = SnapshotSummary.newBuilder().setCount(count()).setSchedule(schedule)
+        var summary = SnapshotSummary.newBuilder().setCount(count()).setSchedule(schedule).addAllHeldByRestores(heldByRestores())
                 .setHeldDataBytes(space.getData().getSnapshots() * space.getData().getBlockBytes());
         if (!rows.isEmpty()) {
             summary.setNewest(rows.lastEntry().getValue().info);

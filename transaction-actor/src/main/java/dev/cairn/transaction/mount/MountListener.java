@@ -56,7 +56,8 @@ public interface MountListener {
     /// See [dev.cairn.proto.FilesRead].
     default void readElsewhere(List<Long> inos) {}
 
-    default boolean isOpenForWriting(long ino) {
+    /// @param countsReaders otherwise the file has to be open for writing
+    default boolean isOpen(long ino, boolean countsReaders) {
         return false;
     }
 

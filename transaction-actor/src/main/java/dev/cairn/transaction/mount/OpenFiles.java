@@ -41,7 +41,7 @@ final class OpenFiles {
         if (ask.getWantsGroups()) listener.findUsedGroups(groups -> later.accept(groups.words()));
         else if (ask.hasGrew()) listener.grew(ask.getGrew().getIno(), ask.getGrew().getSize(), later);
         else if (ask.getWriteBackInosCount() > 0) listener.writeBackFiles(array(ask.getWriteBackInosList()), later);
-        else if (written != 0) answer(ask, listener.isOpenForWriting(written) ? new long[] {written} : new long[0]);
+        else if (written != 0) answer(ask, listener.isOpen(written, ask.getCountsReaders()) ? new long[] {written} : new long[0]);
         else {
             long[] used = listener.inUse(array(ask.getInosList()));
             boolean noRootFiles = used.length == 0 && ask.getWantsRootFiles() && !listener.mayUseRootFiles();

@@ -7,6 +7,9 @@ import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.BlocksSurveyed;
+import dev.cairn.proto.Extent;
+import dev.cairn.proto.FindWriters;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.MapExtentsReply;
 import dev.cairn.proto.RestoreStep;
@@ -20,6 +23,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.NullMarked;
 
@@ -27,8 +31,10 @@ import org.jspecify.annotations.NullMarked;
 /// a partly overwritten file, for example, or the temporary file of a killed restore.
 @NullMarked
 final class BlockDonors {
+    static final String OPEN = "a program has its newer version open, and there is no room for a copy: stop the program, and run "
+            + "the restore again";
     private static final long BLOCK = Sizes.BLOCK_BYTES;
-    /// A removed file that loses no block for so long is probably open.
+    /// A removed file that loses no block for so long is still in use, for example by a descriptor with O_PATH.
     private static final Poll FREEING = new Poll(Duration.ofSeconds(10), Duration.ofMillis(10));
     private static final byte[] NOTHING = new byte[0];
 
@@ -37,8 +43,12 @@ final class BlockDonors {
     long otherBytes;
     /// What all unknown live files have, including those.
     long wantedBytes;
+    /// What has to be copied because open files keep it. A file that would exceed the limit stays as it is.
+    long openBytes;
+    long openBytesMax = Long.MAX_VALUE;
 
     private final Path root;
+    private final CloseWait closes = new CloseWait(Duration.ofMillis(250), Duration.ofSeconds(1));
     /// By its last block, the first block of each wanted extent that an unknown live file has.
     private final SortedStore wanted;
     /// Both by inode number.
@@ -55,17 +65,44 @@ final class BlockDonors {
     /// Notes in the step how much of the saved file needs no copy.
     ///
     /// @param replacedIno the file that goes with this step, or 0
-    void survey(HeldFile saved, long replacedIno, RestoreStep.Builder step) throws IOException {
+    /// @param likelyDonorIno the live file that has the saved one's name or, without one, its inode number
+    void survey(HeldFile saved, long replacedIno, long likelyDonorIno, RestoreStep.Builder step) throws IOException {
+        forEachPage(saved, replacedIno, page -> {
+            step.setKeptBytes(step.getKeptBytes() + page.getKeptBlocks() * BLOCK);
+            page.getSharedList().forEach(blocks -> step.setSharedBytes(step.getSharedBytes() + blocks.getCount() * BLOCK));
+            page.getInUseList().forEach(blocks -> step.setOccupiedBytes(step.getOccupiedBytes() + blocks.getCount() * BLOCK));
+        });
+        long bytes = step.getSharedBytes() + step.getOccupiedBytes();
+        if (bytes > 0 && staysOpen(likelyDonorIno)) {
+            if (bytes > openBytesMax - openBytes) {
+                throw new IOException(OPEN);
+            }
+            openBytes += bytes;
+            step.clearSharedBytes().clearOccupiedBytes();
+        } else if (step.getOccupiedBytes() > 0) {
+            wantedBytes += step.getOccupiedBytes();
+            forEachPage(saved, replacedIno, page -> page.getInUseList().forEach(this::want));
+        }
+    }
+
+    private void want(Extent blocks) {
+        wanted.put(Keys.inode(blocks.getStart() + blocks.getCount() - 1),
+                ByteBuffer.allocate(Long.BYTES).putLong(blocks.getStart()).array());
+    }
+
+    private static void forEachPage(HeldFile saved, long replacedIno, Consumer<BlocksSurveyed> visitor) throws IOException {
         var question = SurveyBlocks.newBuilder().setLiveIno(replacedIno).setAsksServer(true);
         do {
             var page = FileContents.client(saved).ask(AdminRequest.newBuilder().setSurveyBlocks(question)).getBlocksSurveyed();
-            step.setKeptBytes(step.getKeptBytes() + page.getKeptBlocks() * BLOCK);
-            page.getSharedList().forEach(blocks -> step.setSharedBytes(step.getSharedBytes() + blocks.getCount() * BLOCK));
-            page.getInUseList().forEach(blocks -> wanted.put(Keys.inode(blocks.getStart() + blocks.getCount() - 1),
-                    ByteBuffer.allocate(Long.BYTES).putLong(blocks.getStart()).array()));
-            page.getInUseList().forEach(blocks -> wantedBytes += blocks.getCount() * BLOCK);
+            visitor.accept(page);
             question.setFirstBlock(page.getNextBlock());
         } while (question.getFirstBlock() != 0);
+    }
+
+    /// An open file keeps its blocks when its name goes.
+    private boolean staysOpen(long ino) throws IOException {
+        var question = AdminRequest.newBuilder().setIno(ino).setFindWriters(FindWriters.newBuilder().setCountsReaders(true));
+        return !closes.untilClosed(() -> askUnlessGone(question).getWriters().getInosCount() == 0);
     }
 
     /// Whether files that [#survey] does not know have some of the blocks.
@@ -75,7 +112,14 @@ final class BlockDonors {
 
     /// To be called for each step, when all have been surveyed.
     void examine(RestoreStep step) {
-        long bytes = step.getFreed().getBytes() == 0 ? 0 : wantedBlocks(step.getIno()) * BLOCK;
+        long bytes;
+        try {
+            bytes = step.getFreed().getBytes() == 0 ? 0 : wantedBlocks(step.getIno()) * BLOCK;
+            bytes = bytes > 0 && staysOpen(step.getIno()) ? 0 : bytes;
+        } catch (IOException e) {
+            throw new RestoreAborted("the extents of inode %d cannot be read (%s): see 'cairn check DIR'"
+                    .formatted(step.getIno(), RestorePlan.reason(e)));
+        }
         if (bytes > 0) {
             donors.put(Keys.inode(step.getIno()), NOTHING);
             boolean isTemporary = EntryNames.isTemporary(RestorePlan.name(step));
@@ -84,17 +128,16 @@ final class BlockDonors {
         }
     }
 
-    private long wantedBlocks(long ino) {
+    boolean isDonor(RestoreStep step) {
+        return donors.get(Keys.inode(step.getIno())) != null;
+    }
+
+    private long wantedBlocks(long ino) throws IOException {
         long blocks = 0;
         var question = MapExtents.newBuilder();
         MapExtentsReply page;
         do {
-            try {
-                page = askUnlessGone(AdminRequest.newBuilder().setIno(ino).setMapExtents(question)).getMapExtents();
-            } catch (IOException e) {
-                throw new RestoreAborted("the extents of inode %d cannot be read (%s): see 'cairn check DIR'"
-                        .formatted(ino, RestorePlan.reason(e)));
-            }
+            page = askUnlessGone(AdminRequest.newBuilder().setIno(ino).setMapExtents(question)).getMapExtents();
             for (var row : page.getRowsList()) {
                 blocks += row.getOffline() ? 0 : wantedWithin(row.getPhysical(), row.getPhysical() + row.getCount());
                 question.setFirstBlock(row.getLogical() + row.getCount());
@@ -117,7 +160,7 @@ final class BlockDonors {
 
     /// The step has taken a file's last name.
     void removed(RestoreStep step) {
-        if (step.getSharedBytes() > 0 || donors.get(Keys.inode(step.getIno())) != null) {
+        if (step.getSharedBytes() > 0 || isDonor(step)) {
             removed.put(Keys.inode(step.getIno()), NOTHING);
         }
     }

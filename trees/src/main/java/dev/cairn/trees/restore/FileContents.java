@@ -118,19 +118,47 @@ final class FileContents {
                         || haveSameBytes(saved, live));
     }
 
-    /// The blocks that a restore has taken back need no reading.
+    /// The blocks that a restore has taken back need no reading, and neither do the holes that both files have.
     private static boolean haveSameBytes(HeldFile saved, HeldFile live) throws IOException {
+        long size = saved.status().bytes();
         var shared = new SharedRanges(saved, live.status().ino());
+        var savedExtents = new ExtentMap(client(saved), 0, size);
+        var liveExtents = new ExtentMap(client(live), 0, size);
         try (var one = new RandomAccessFile(saved.path().toFile(), "r"); var other = new RandomAccessFile(live.path().toFile(), "r")) {
-            for (long at = 0; at < saved.status().bytes(); ) {
+            for (long at = 0; at < size; ) {
                 var stretch = shared.at(at);
-                long end = stretch.isShared() ? stretch.end() : Math.min(stretch.end(), at + COMPARED_BYTES);
-                if (!stretch.isShared() && !Arrays.equals(read(one, at, end), read(other, at, end))) {
+                // The extents of a small file would take longer to ask for than its bytes.
+                long holeEnd = stretch.isShared() || size <= COMPARED_BYTES ? at : commonHoleEnd(savedExtents, liveExtents, at);
+                long end = stretch.isShared() ? stretch.end() : holeEnd > at ? holeEnd : Math.min(stretch.end(), at + COMPARED_BYTES);
+                if (!stretch.isShared() && holeEnd == at && !Arrays.equals(read(one, at, end), read(other, at, end))) {
                     return false;
                 }
                 at = end;
             }
-            return other.length() == saved.status().bytes();
+            return other.length() == size;
+        }
+    }
+
+    /// Returns the offset itself unless both files have a hole there.
+    private static long commonHoleEnd(ExtentMap one, ExtentMap other, long offset) throws IOException {
+        var first = one.at(offset);
+        var second = other.at(offset);
+        return first.isHole() && second.isHole() ? Math.min(first.end(), second.end()) : offset;
+    }
+
+    /// Fails if the file's data from this offset on cannot be read.
+    static void requireReadable(HeldFile saved, long offset) throws IOException {
+        long size = saved.status().bytes();
+        var extents = new ExtentMap(client(saved), 0, size);
+        try (var file = new RandomAccessFile(saved.path().toFile(), "r")) {
+            for (long at = offset; at < size; ) {
+                var span = extents.at(at);
+                long end = span.isHole() ? span.end() : Math.min(span.end(), at + COMPARED_BYTES);
+                if (!span.isHole()) {
+                    read(file, at, end);
+                }
+                at = end;
+            }
         }
     }
 

@@ -2,9 +2,7 @@ package dev.cairn.trees.restore;
 
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.repair.SortedStore;
-import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.admin.AdminIoctl;
-import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
@@ -17,12 +15,12 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.trees.tree.LossGuard;
 import java.io.IOException;
-import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.Objects;
@@ -37,7 +35,10 @@ import org.jspecify.annotations.Nullable;
 @NullMarked
 public final class RestoreExecutor {
     static final String OPEN = "a program has it open for writing: stop the program, and run the restore again";
+    public static final String DELETES_BEFORE_FAILURE = "newer files would have to go first, and may be the last copies of the files that "
+            + "cannot be restored: remove the cause, or leave out --no-snapshot";
     private static final String CHANGED = "it has changed since the plan, and stays as it is: look at it, and run the restore again";
+    private static final String OPENED = "a program has opened it since the plan, and it stays as it is: run the restore again";
 
     /// A mount frees removed files only a few times a second, so partly overwritten files wait for that together. These limits keep
     /// the time short for which their names are missing.
@@ -66,11 +67,14 @@ public final class RestoreExecutor {
     }
 
     /// A temporary file that lacks only the blocks of the removed file which it replaces.
-    private record WaitingFile(RestoreStep step, Path temporary, HeldFile file, long takenBytes) {}
+    private record WaitingFile(RestoreStep step, Path temporary, HeldFile file, FileFiller.Filling filling) {}
 
     private final RestorePlan plan;
     private final FileAttributes attributes;
     private final int undoNr;
+    private final RestoreHolder holder;
+    private final FileFiller filler;
+    private final CloseWait closes = new CloseWait(Duration.ofSeconds(2), Duration.ofSeconds(6));
     private final Listener listener;
     /// The names that stay against the plan.
     private final SortedStore leftAlone;
@@ -79,17 +83,21 @@ public final class RestoreExecutor {
     /// By directory, the hash of its attributes since an earlier step has restricted it.
     private final SortedStore ownHashes;
     private final ArrayDeque<WaitingFile> waiting = new ArrayDeque<>();
-    /// What the present step has taken back.
-    private long takenBytes;
+    /// Of the present step.
+    private FileFiller.Filling filling = new FileFiller.Filling();
     private int guardFd;
     private @Nullable LossGuard losses;
     private boolean hasFailed;
+    /// A file has gone whose replacement has not arrived.
+    private boolean hasLeftNameMissing;
 
     /// @param undoNr a snapshot that was made after the plan, or 0
-    public RestoreExecutor(RestorePlan plan, int undoNr, Listener listener) {
+    public RestoreExecutor(RestorePlan plan, int undoNr, RestoreHolder holder, Listener listener) {
         this.plan = plan;
         this.undoNr = undoNr;
+        this.holder = holder;
         this.listener = listener;
+        filler = new FileFiller(plan, listener::copied);
         attributes = plan.attributes;
         leftAlone = plan.scratch.get();
         ownCtimes = plan.scratch.get();
@@ -108,15 +116,48 @@ public final class RestoreExecutor {
                 throw new IOException(readable + " has been replaced since the plan: run the restore again");
             }
             losses = new LossGuard(request -> AdminIoctl.call(guardFd, plan.scope.root(), request.build()));
+            if (plan.removesFirst()) {
+                readSourcesFirst();
+            }
             try {
                 plan.forEach(step -> attempt(step, this::delete), this::execute);
             } finally {
                 finishWaiting();
             }
             orAbort(losses()::sync);
+            if (!hasLeftNameMissing) {
+                holder.afterReplacements();
+            }
         } finally {
             waiting.forEach(left -> left.file.close());
             Libc.close(guardFd);
+        }
+    }
+
+    /// A damaged block must show while the newer version is still there.
+    private void readSourcesFirst() {
+        plan.forEach(_ -> {}, step -> {
+            if (step.getAction() == Action.CREATE || step.getAction() == Action.REPLACE) {
+                attempt(step, this::readSource);
+            }
+        });
+        if (hasFailed && undoNr == 0 && plan.scope.deletes()) {
+            throw new RestoreAborted(DELETES_BEFORE_FAILURE);
+        }
+    }
+
+    private void readSource(RestoreStep step) throws IOException {
+        var savedKey = Keys.inode(step.getSavedIno());
+        if (leftAlone.get(savedKey) != null) {
+            throw new IOException("another name of it cannot be read");
+        }
+        if (step.getCopyBytes() > 0) {
+            try (var saved = saved(step)) {
+                FileFiller.readWhatIsCopied(step, saved);
+            } catch (IOException e) {
+                leftAlone.put(savedKey, new byte[0]);
+                throw e;
+            }
         }
     }
 
@@ -124,7 +165,7 @@ public final class RestoreExecutor {
         if (!mayJoinWaiting(step)) {
             finishWaiting();
         }
-        takenBytes = 0;
+        filling = new FileFiller.Filling();
         // Without a snapshot, a file that could not be restored may have its last good copy under a newer name.
         boolean keeps = step.getAction() == Action.DELETE && undoNr == 0 && hasFailed && !plan.removesFirst()
                 && EntryNames.databaseOf(RestorePlan.name(step)).isEmpty();
@@ -135,6 +176,8 @@ public final class RestoreExecutor {
             attempt(step, this::beginReplacement);
         } else if (attempt(step, this::perform)) {
             done(step);
+        } else if (plan.removesFirst() && Files.notExists(RestorePlan.path(step), LinkOption.NOFOLLOW_LINKS)) {
+            hasLeftNameMissing = true;
         }
     }
 
@@ -157,12 +200,12 @@ public final class RestoreExecutor {
     }
 
     private void done(RestoreStep step) {
-        listener.done(step.toBuilder().setKeptBytes(takenBytes).clearSharedBytes().build());
+        listener.done(step.toBuilder().setKeptBytes(filling.takenBytes).clearSharedBytes().build());
     }
 
     /// Whether the file that the step replaces has blocks which the restored one needs.
     private boolean needsOwnRemoval(RestoreStep step) {
-        return step.getSharedBytes() > 0 && !plan.removesFirst();
+        return step.getSharedBytes() > 0 && !plan.removesEarly(step);
     }
 
     /// A log has to know whether its database was restored.
@@ -182,7 +225,7 @@ public final class RestoreExecutor {
             asPlanned(step, dir).close();
             var file = dir.make(temporary, HeldFile.REGULAR, 0);
             try {
-                fill(saved, file, step.getIno());
+                filler.fill(step, saved, file, filling, true);
                 orAbort(losses()::requireNoLoss);
                 remove(step, dir, null);
             } catch (IOException | RuntimeException e) {
@@ -190,18 +233,19 @@ public final class RestoreExecutor {
                 Files.deleteIfExists(dir.path().resolve(temporary));
                 throw e;
             }
-            waiting.add(new WaitingFile(step, temporary, file, takenBytes));
+            waiting.add(new WaitingFile(step, temporary, file, filling));
         }
     }
 
     private void finishWaiting() {
         while (!waiting.isEmpty()) {
             var next = waiting.remove();
-            takenBytes = next.takenBytes;
+            filling = next.filling;
             try (var _ = next.file) {
                 finishReplacement(next);
                 done(next.step);
             } catch (IOException e) {
+                hasLeftNameMissing = true;
                 leaveAlone(next.step);
                 listener.failed(RestorePlan.path(next.step), "its newer version has been removed, but " + RestorePlan.reason(e));
             }
@@ -214,7 +258,7 @@ public final class RestoreExecutor {
         try (var _ = attributes.unlock(dir)) {
             try (var saved = saved(next.step)) {
                 plan.donors.awaitFreed(losses());
-                fill(saved, next.file, 0);
+                filler.fill(next.step, saved, next.file, filling, false);
                 complete(saved, next.file);
                 require(TreeCalls.rename(dir.path().resolve(next.temporary), dir.path().resolve(name), false));
                 plan.links.pair(saved, next.file, next.step.getDir(), name);
@@ -227,42 +271,10 @@ public final class RestoreExecutor {
         }
     }
 
-    /// Gives a temporary file the contents that it lacks.
-    ///
-    /// @param sparedIno the blocks that this live file has are left out; 0: none are
-    private void fill(HeldFile saved, HeldFile file, long sparedIno) throws IOException {
-        var _ = attributes.unlock(file);
-        long size = saved.status().bytes();
-        try (var to = new RandomAccessFile(file.path().toFile(), "rw")) {
-            if (to.length() == 0 && FileContents.referToTier(saved, file)) {
-                return;
-            }
-            if (plan.takesBlocksBack && size >= Sizes.BLOCK_BYTES) {
-                to.setLength(size);
-                takenBytes += FileContents.takeBack(saved, file, listener::copied);
-                if (sparedIno == 0) {
-                    requireRoomForRest(saved);
-                }
-            }
-            FileContents.copy(saved, to.getChannel(), new ExtentMap(FileContents.client(file), 0, to.length()),
-                    new SharedRanges(saved, sparedIno), listener::copied);
-            to.setLength(size);
-        }
-    }
-
-    /// A copy that the plan has not expected must not fill the volume.
-    private void requireRoomForRest(HeldFile saved) throws IOException {
-        long restBytes = FileContents.allocatedBytes(saved) - takenBytes;
-        if (restBytes > Sizes.BLOCK_BYTES && restBytes > plan.scope.root().toFile().getUsableSpace()) {
-            throw new IOException("there is no room for a copy of the blocks that another file still has: stop the programs that "
-                    + "have the newer version open, and run the restore again");
-        }
-    }
-
     private boolean attempt(RestoreStep step, Work work) {
         var name = RestorePlan.name(step);
         boolean changesName = step.getAction() == Action.CREATE || step.getAction() == Action.REPLACE || step.getAction() == Action.DELETE;
-        if (step.getAction() == Action.REPLACE && isLeftAlone(step.getDir(), name)) {
+        if (changesName && step.getAction() != Action.DELETE && isLeftAlone(step.getDir(), name)) {
             return false;
         }
         try {
@@ -349,11 +361,11 @@ public final class RestoreExecutor {
             } else {
                 if (type == HeldFile.REGULAR) {
                     plan.donors.awaitFreed(losses());
-                    fill(saved, file, 0);
+                    filler.fill(step, saved, file, filling, false);
                 }
                 complete(saved, file);
             }
-            if (step.getAction() == Action.REPLACE && !plan.removesFirst()) {
+            if (step.getAction() == Action.REPLACE && !plan.removesEarly(step)) {
                 remove(step, dir, temporary);
             } else {
                 require(TreeCalls.rename(dir.path().resolve(temporary), dir.path().resolve(name), false));
@@ -380,17 +392,38 @@ public final class RestoreExecutor {
     private void remove(RestoreStep step, HeldFile dir, @Nullable Path replacement) throws IOException {
         try (var live = asPlanned(step, dir)) {
             var ctime = plannedCtime(step);
+            boolean needsBlocks = replacement == null && plan.needsBlocksOf(step);
             guard(RestoreGuard.newBuilder().setDir(dir.status().ino()).setName(step.getName()).setIno(step.getIno())
-                    .setCtimeSec(ctime.getEpochSecond()).setCtimeNsec(ctime.getNano()).setSnapshotNr(undoNr));
+                    .setCtimeSec(ctime.getEpochSecond()).setCtimeNsec(ctime.getNano()).setSnapshotNr(undoNr).setCountsReaders(needsBlocks));
             var path = dir.path().resolve(RestorePlan.name(step));
-            require(replacement == null ? TreeCalls.remove(path, live.isDirectory())
-                    : TreeCalls.rename(dir.path().resolve(replacement), path, true));
+            if (replacement != null) {
+                require(TreeCalls.rename(dir.path().resolve(replacement), path, true));
+            } else if (!needsBlocks) {
+                require(unlink(step, path, live));
+            } else if (!closes.untilClosed(() -> isDoneUnlessOpen(unlink(step, path, live)))) {
+                throw new IOException(OPENED);
+            }
             if (!live.isDirectory() && live.status().links() > 1) {
                 noteOwnChange(live, live.status());
             } else if (replacement == null) {
                 plan.donors.removed(step);
             }
         }
+    }
+
+    private int unlink(RestoreStep step, Path path, HeldFile live) {
+        if (step.getAction() == Action.REPLACE || plan.removesFirst()) {
+            holder.beforeRemoval();
+        }
+        return TreeCalls.remove(path, live.isDirectory());
+    }
+
+    private static boolean isDoneUnlessOpen(int answer) throws IOException {
+        if (answer == -Errno.ETXTBSY.number()) {
+            return false;
+        }
+        require(answer);
+        return true;
     }
 
     private void guard(RestoreGuard.Builder guard) throws IOException {

@@ -51,6 +51,10 @@ public final class RestorePlan implements AutoCloseable {
     /// can wait for their blocks together only if no other step lies between them.
     enum Phase { PROBLEMS, TREE, FILES, OVERLAPS, LOGS, NEWER, EMPTIED, FINISH }
 
+    /// What goes before any file is made, because there is no room for both versions. DONORS are the files that have blocks which the
+    /// restore needs, and those that it deletes anyway. Only a quota counts the other files that it replaces.
+    public enum EarlyRemovals { NONE, DONORS, ALL }
+
     final Scope scope;
     final FileLocations saved;
     final FileLocations live;
@@ -62,9 +66,10 @@ public final class RestorePlan implements AutoCloseable {
     boolean knowsWriters = true;
     boolean leavesPath;
     boolean takesBlocksBack;
+    boolean blamesMissingNamesOnRestore;
     private final SortedStore steps;
     private long count;
-    private boolean removesFirst;
+    private EarlyRemovals earlyRemovals = EarlyRemovals.NONE;
 
     public RestorePlan(Scope scope, Supplier<SortedStore> scratch) throws IOException {
         this.scope = scope;
@@ -112,31 +117,55 @@ public final class RestorePlan implements AutoCloseable {
 
     /// How much the steps count as copies, although files that are removed before them will give those blocks.
     public long donatedBytes() {
-        return donors.temporaryBytes + (removesFirst ? donors.otherBytes : 0);
+        return donors.temporaryBytes + (removesFirst() ? donors.otherBytes : 0);
     }
 
-    /// How much has to be copied because files that the plan does not remove have the blocks, or deleted ones that are not freed yet.
+    /// How much has to be copied because other files keep the blocks: open ones, those that stay, and deleted ones that are not freed yet.
     public long occupiedBytes() {
-        return donors.wantedBytes - donors.temporaryBytes - donors.otherBytes;
+        return donors.wantedBytes - donors.temporaryBytes - donors.otherBytes + donors.openBytes;
     }
 
-    /// For a quota or a volume that has no room for two versions: what is deleted or replaced goes before any file is made.
-    public void removeFirst() {
-        removesFirst = true;
+    /// The part of [#occupiedBytes] that open files keep.
+    public long openBytes() {
+        return donors.openBytes;
+    }
+
+    /// To be called before the planning. The open files that do not fit stay as they are.
+    public void limitOpenBytes(long bytes) {
+        donors.openBytesMax = bytes;
+    }
+
+    /// To be called before an undo is planned, if the restore may have been killed between a removal and its replacement.
+    public void blameMissingNamesOnRestore() {
+        blamesMissingNamesOnRestore = true;
+    }
+
+    public void removeFirst(EarlyRemovals which) {
+        earlyRemovals = which;
     }
 
     public boolean removesFirst() {
-        return removesFirst;
+        return earlyRemovals != EarlyRemovals.NONE;
     }
 
-    /// @param earlyRemoval gets each REPLACE beforehand, if the plan [#removesFirst]
+    /// Whether the file that the step replaces goes before any file is made.
+    public boolean removesEarly(RestoreStep step) {
+        return step.getAction() == Action.REPLACE && (earlyRemovals == EarlyRemovals.ALL || (removesFirst() && donors.isDonor(step)));
+    }
+
+    /// Whether the plan counts on the blocks of the live file that the step removes.
+    boolean needsBlocksOf(RestoreStep step) {
+        return step.getSharedBytes() > 0 || (donors.isDonor(step) && (removesFirst() || EntryNames.isTemporary(name(step))));
+    }
+
+    /// @param earlyRemoval gets each step beforehand that [#removesEarly]
     public void forEach(Consumer<RestoreStep> earlyRemoval, Consumer<RestoreStep> visitor) {
-        if (!removesFirst) {
+        if (!removesFirst()) {
             forEach(_ -> true, visitor, Phase.values());
             return;
         }
         forEach(_ -> true, visitor, Phase.PROBLEMS);
-        forEach(step -> step.getAction() == Action.REPLACE, earlyRemoval, Phase.FILES, Phase.OVERLAPS, Phase.LOGS);
+        forEach(this::removesEarly, earlyRemoval, Phase.FILES, Phase.OVERLAPS, Phase.LOGS);
         forEach(_ -> true, visitor, Phase.NEWER, Phase.TREE, Phase.EMPTIED, Phase.FILES, Phase.OVERLAPS, Phase.LOGS, Phase.FINISH);
     }
 
@@ -147,7 +176,8 @@ public final class RestorePlan implements AutoCloseable {
                 if (wanted.test(step)) {
                     // The walk may have found an intact name of the file only later.
                     visitor.accept(links.liveIno(step.getSavedIno()) == 0 ? step
-                            : step.toBuilder().clearCopyBytes().clearKeptBytes().clearSharedBytes().clearAdded().build());
+                            : step.toBuilder().clearCopyBytes().clearKeptBytes().clearSharedBytes().clearOccupiedBytes().clearAdded()
+                                    .build());
                 }
             });
         }

@@ -15,6 +15,7 @@ import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.FindWriters;
 import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.RestoreStep.Action;
+import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.trees.restore.RestorePlan.Phase;
 import java.io.IOException;
@@ -377,7 +378,7 @@ public final class RestorePlanner {
         }
         if (plan.takesBlocksBack && step.getCopyBytes() > 0 && saved.status().bytes() >= Sizes.BLOCK_BYTES) {
             plan.donors.survey(saved, live != null && step.getFreed().getBytes() > 0 && live.status().links() == 1 ? step.getIno() : 0,
-                    step);
+                    live != null ? step.getIno() : SnapshotNodes.ino(step.getSavedIno()), step);
         }
         plan.links.pair(saved, null, parent.live.id, name);
         parent.getsOlderFiles = true;

@@ -57,7 +57,7 @@ final class UndoRule implements AutoCloseable {
         }
         try (var saved = find(source, path); var live = find(plan.live.root, path)) {
             if (saved == null || live == null) {
-                return live == null && (saved == null ? restore.deletes() : isBeingReplaced(path));
+                return live == null && (saved == null ? restore.deletes() : plan.blamesMissingNamesOnRestore || isBeingReplaced(path));
             }
             return saved.status().type() == live.status().type() && (live.isDirectory() || FileContents.isUntouched(saved, live)
                     || (!attributes.differ(saved, live) && hasSameContents(saved, live, path)));

@@ -3,7 +3,6 @@ package dev.cairn.node.cli.files;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.MirrorMoment;
 import dev.cairn.proto.RestoreStep;
-import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.text.Bytes;
 import dev.cairn.transaction.Total;
@@ -60,7 +59,7 @@ final class QuotaForecast {
         var forecast = new QuotaForecast(command, dir, false);
         plan.forEach(early -> forecast.charge(early.getFreed(), -1), step -> {
             forecast.charge(step.getAdded(), 1);
-            if (step.getAction() != Action.REPLACE || !plan.removesFirst()) {
+            if (!plan.removesEarly(step)) {
                 forecast.charge(step.getFreed(), -1);
             }
         });

@@ -7,6 +7,7 @@ import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.RestoreHold;
 import dev.cairn.proto.SnapshotHoldChange;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
@@ -14,9 +15,12 @@ import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.state.SnapshotTable;
 import dev.cairn.text.Bytes;
+import dev.cairn.transaction.RestoreHolds;
 import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotPeriod;
+import dev.cairn.util.Poll;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import picocli.CommandLine.Command;
@@ -31,6 +35,8 @@ import picocli.CommandLine.Parameters;
             "A snapshot's files are below .snapshots/NAME in the volume's root. 'chmod 700 .snapshots' closes all snapshots to users.",
             "See docs/guides/snapshots.md."})
 final class SnapshotCommand extends Cairn.Subcommand {
+    static final String SLOT_IGNORES_HOLDS = "a quorum slot runs a Cairn before 0.9, which forgets the hold if it becomes the server";
+
     @Override
     public void run() {
         throw usage("give a command: create, list, diff, restore, hold, release, delete or schedule");
@@ -103,22 +109,31 @@ final class SnapshotCommand extends Cairn.Subcommand {
             if (json) json(changed.getSnapshot());
             else advise("snapshot %s is held until 'cairn snapshot release %s DIR'", name, name);
             if (changed.getSlotIgnoresHolds()) {
-                progress().warn("a quorum slot runs a Cairn before 0.9, which forgets the hold if it becomes the server: upgrade that "
-                        + "node, and repeat this command");
+                progress().warn(SLOT_IGNORES_HOLDS + ": upgrade that node, and repeat this command");
             }
         }
     }
 
-    @Command(name = "release", description = "Ends the hold on a snapshot. A snapshot that has expired meanwhile is deleted at once.")
+    @Command(name = "release", description = {"Ends the hold on a snapshot. A snapshot that has expired meanwhile is deleted at once.", "",
+        "It also ends the holds of interrupted restores. A restore that runs keeps its own."})
     static final class Release extends Named {
         @Mixin
         DryRun dryRun;
 
         @Override
         public void run() {
-            var released = named(this, mount(), name).toBuilder().clearHeld().build();
-            long now = Instant.now().getEpochSecond();
-            boolean expired = SnapshotKind.goneBySeconds(released, snapshots(mount()), now).orElse(Long.MAX_VALUE) <= now;
+            var found = withKilledRestoresKnown();
+            var running = RestoreHolds.of(found).stream().filter(hold -> !hold.getInterrupted()).toList();
+            if (!running.isEmpty() && running.equals(RestoreHolds.of(found)) && !RestoreHolds.isHeldByOperator(found)) {
+                throw new CommandFailure("snapshot %s is held by the %s, which runs as process %d: wait for its end, or kill it"
+                        .formatted(name, RestoreHolds.name(running.getFirst()), running.getFirst().getPid()));
+            }
+            RestoreHolds.of(found).stream().filter(hold -> hold.getRemovesFirst() || !hold.getInterrupted()).forEach(hold -> progress()
+                    .warn("the " + RestoreHolds.name(hold) + (hold.getInterrupted() ? " was interrupted, and may have removed files that "
+                            + "only this snapshot has" : " still runs, and keeps its own hold")));
+            var released = found.toBuilder().setHeld(!running.isEmpty()).setHeldOnlyByRestores(!running.isEmpty()).clearRestoreHolds()
+                    .addAllRestoreHolds(running).build();
+            boolean expired = running.isEmpty() && SnapshotKind.hasExpired(released, snapshots(mount()), Instant.now().getEpochSecond());
             if (!json) {
                 print("releasing snapshot %s%s", name, expired ? ", which has expired and will be deleted at once"
                         : SnapshotKind.PULLED.includes(released) || SnapshotKind.MIRROR_BASE.includes(released)
@@ -126,6 +141,12 @@ final class SnapshotCommand extends Cairn.Subcommand {
             }
             if (!dryRun.stops(this)) setHeld(false);
             if (json) json(released);
+        }
+
+        /// The server needs a few seconds to notice a kill.
+        private SnapshotInfo withKilledRestoresKnown() {
+            return new Poll(RestoreHolds.SILENCE_MAX.plusSeconds(2), Duration.ofMillis(250)).until(() -> named(this, mount(), name),
+                    found -> RestoreHolds.of(found).stream().allMatch(RestoreHold::getInterrupted));
         }
     }
 
@@ -155,8 +176,10 @@ final class SnapshotCommand extends Cairn.Subcommand {
                 legend("Data and Metadata are what deleting the snapshot would free"
                         + (human ? "." : ", in blocks of 4K and of 64K; -h prints sizes."));
             }
-            all.getSnapshotsList().stream().filter(SnapshotInfo::getHeld)
+            all.getSnapshotsList().stream().filter(RestoreHolds::isHeldByOperator)
                     .forEach(one -> advise("snapshot %s is held until 'cairn snapshot release %s DIR'", one.getName(), one.getName()));
+            all.getSnapshotsList().forEach(one -> RestoreHolds.of(one).forEach(hold -> print("snapshot %s is held by the %s, which %s",
+                    one.getName(), RestoreHolds.name(hold), hold.getInterrupted() ? "was interrupted: repeat it" : "is running")));
             all.getSnapshotsList().forEach(one -> printCaveat(this, one));
             if (!all.getSchedule().equals(SnapshotSchedule.getDefaultInstance())) print("%s", describe(all.getSchedule()));
         }

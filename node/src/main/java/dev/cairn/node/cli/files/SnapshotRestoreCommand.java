@@ -14,17 +14,22 @@ import dev.cairn.node.cli.VolumePath;
 import dev.cairn.node.config.Advice;
 import dev.cairn.proto.DiffSnapshots;
 import dev.cairn.proto.DiffSnapshotsReply.What;
+import dev.cairn.proto.RestoreHold;
+import dev.cairn.proto.RestoreHoldChange.Outcome;
 import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotRestored;
 import dev.cairn.proto.StatVolume;
 import dev.cairn.text.Bytes;
+import dev.cairn.text.Reason;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.ScratchFile;
+import dev.cairn.transaction.RestoreHolds;
 import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.trees.restore.RestoreAborted;
 import dev.cairn.trees.restore.RestoreExecutor;
+import dev.cairn.trees.restore.RestoreHolder;
 import dev.cairn.trees.restore.RestorePlan;
 import dev.cairn.trees.restore.RestorePlanner;
 import dev.cairn.util.Poll;
@@ -40,6 +45,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiConsumer;
@@ -54,7 +60,7 @@ import picocli.CommandLine.Parameters;
         description = {"Puts a file or a directory back in place, as a snapshot has it.", "",
             "It works with your own rights, and touches only what differs. Changed files are overwritten, and newer names stay.",
             "It first makes a snapshot, from which the restore can be undone. Files that are open for writing or change meanwhile",
-            "are left alone and named. An interrupted restore can be repeated.", "",
+            "are left alone and named. It holds its snapshot meanwhile, and an interrupted restore can be repeated.", "",
             "On a volume of format 6, a restore by root takes the snapshot's blocks back, and needs no room for a second copy."})
 @NullMarked
 final class SnapshotRestoreCommand extends VolumeCommand.Printing implements RestoreExecutor.Listener {
@@ -115,11 +121,19 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
     private long partlyOverwritten;
     /// [RestorePlan#occupiedBytes] of the last plan, if that has lacked space.
     private long occupiedBytes;
+    /// The same for [RestorePlan#openBytes], and what that plan would leave free without the copies of open files.
+    private long openBytes;
+    private long spareBytes;
+    private long openBytesMax = Long.MAX_VALUE;
+    private @Nullable RestoreHolder holder;
+    private boolean undoesInterruptedRestore;
+    /// A file that was not restored has no name, or the restore could not look into a directory.
+    private boolean leavesNamesMissing;
     private boolean mayTakeBack;
     private boolean hasFormat6;
     private boolean lacksSpace;
     private boolean volumeLacksRoomForBoth;
-    /// Ends the message of a restore that cannot go on. It is empty if the snapshot is held.
+    /// Ends the message of a restore that cannot go on. It is empty if the snapshot stays held.
     private String holdAdvice = "";
 
     @Override
@@ -140,20 +154,22 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         }
         // The question also commits the accident, so that the server knows which blocks the files have let go of.
         hasFormat6 = mayTakeBack && statVolume(path.root()).getFormat() >= Formats.V6;
-        holdAdvice = info.getHeld() ? "" : "; %s'cairn snapshot hold %s %s' keeps the snapshot meanwhile"
+        holdAdvice = RestoreHolds.isHeldByOperator(info) ? "" : "; %s'cairn snapshot hold %s %s' keeps the snapshot meanwhile"
                 .formatted(mayTakeBack ? "" : "as root, ", name, Advice.quote(path.root()));
         say("path", shown(path.live()));
-        var shortage = restoreOnceFreed(scope, path, followsMoves ? Moves.ANYWHERE : scope.deletes() ? Moves.WITHIN_PATH : Moves.NONE);
-        // Newer names stay unless there is no room for both.
-        if (shortage.isPresent() && !scope.deletes() && !followsMoves) {
-            shortage = restore(scope, path, Moves.WITHIN_PATH);
-        }
-        if (shortage.isPresent() && !followsMoves) {
-            shortage = restore(scope, path, Moves.ANYWHERE);
-        }
-        if (shortage.isPresent()) {
-            throw new CommandFailure("nothing has been changed: " + shortage.get() + occupiedAdvice(path) + moveAdvice(path) + holdAdvice
-                    + upgradeAdvice(path));
+        try (var source = hold(path, info); var undone = undoneSource == null ? null
+                : hold(path, SnapshotCommand.named(this, path.snapshots(), undoneSource))) {
+            holder = source;
+            undoesInterruptedRestore = undoneSource != null && RestoreHolder.mayHaveLeftNamesMissing(
+                    SnapshotCommand.named(this, path.snapshots(), undoneSource), path.names());
+            var outcome = Outcome.NAMES_MISSING;
+            try {
+                restoreOrRefuse(scope, path);
+                outcome = leavesNamesMissing ? outcome : result.getFailed() > 0 ? Outcome.FILES_LEFT : Outcome.COMPLETE;
+            } finally {
+                endHold(source, name, path, outcome);
+                endHold(undone, undoneSource, path, outcome);
+            }
         }
         if (result.getFailed() > 0 && !holdAdvice.isEmpty()) {
             progress().warn("some files need another run" + holdAdvice);
@@ -164,6 +180,56 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             print("kept       %d newer files and directories%s", result.getKept(),
                     undoneSource != null ? "" : deletes ? ", because something could not be restored" : "; --delete removes them");
         }
+    }
+
+    /// A dry run holds nothing.
+    private @Nullable RestoreHolder hold(VolumePath path, SnapshotInfo snapshot) throws IOException {
+        return dryRun.wanted ? null
+                : new RestoreHolder(path.snapshots().resolve(snapshot.getName()), path.names(), RestoreHolds.isHeldByOperator(snapshot));
+    }
+
+    private void endHold(@Nullable RestoreHolder held, @Nullable String snapshot, VolumePath path, Outcome outcome) {
+        var release = "'cairn snapshot release %s %s'".formatted(snapshot, Advice.quote(path.root()));
+        try {
+            var kept = held == null ? Optional.<RestoreHold>empty() : held.end(outcome);
+            if (kept.isPresent()) {
+                holdAdvice = "";
+                progress().warn("snapshot %s stays held until you repeat the restore, because %s"
+                        .formatted(snapshot, kept.get().getRemovesFirst() ? "files may be missing" : "it has expired meanwhile"));
+            }
+        } catch (IOException e) {
+            progress().warn(advice().complete("the hold on snapshot %s may stay (%s): repeating the restore ends it, and so does %s"
+                    .formatted(snapshot, Reason.of(e), release)));
+        }
+    }
+
+    private void restoreOrRefuse(RestorePlan.Scope scope, VolumePath path) throws IOException {
+        var moves = followsMoves ? Moves.ANYWHERE : scope.deletes() ? Moves.WITHIN_PATH : Moves.NONE;
+        var shortage = restoreOnceFreed(scope, path, moves);
+        long roomForOpenBytes = spareBytes / 2;
+        boolean lacksRoomForOpenFiles = openBytes > 0;
+        shortage = orWithMoreMoves(shortage, scope, path, moves);
+        // Some open files have to stay as they are. The copies of the others leave half of the room to the programs that are at work.
+        if (shortage.isPresent() && lacksRoomForOpenFiles) {
+            openBytesMax = Math.max(0, roomForOpenBytes);
+            shortage = orWithMoreMoves(restore(scope, path, moves), scope, path, moves);
+        }
+        if (shortage.isPresent()) {
+            throw new CommandFailure("nothing has been changed: " + shortage.get() + occupiedAdvice(path) + moveAdvice(path) + holdAdvice
+                    + upgradeAdvice(path));
+        }
+    }
+
+    /// Newer names stay unless there is no room for both.
+    private Optional<String> orWithMoreMoves(Optional<String> shortage, RestorePlan.Scope scope, VolumePath path, Moves tried)
+            throws IOException {
+        var last = shortage;
+        for (var moves : Moves.values()) {
+            if (last.isPresent() && moves.compareTo(tried) > 0) {
+                last = restore(scope, path, moves);
+            }
+        }
+        return last;
     }
 
     private String upgradeAdvice(VolumePath path) {
@@ -222,11 +288,16 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             if (hasFormat6 || upgrades) {
                 plan.takeBlocksBack();
             }
+            plan.limitOpenBytes(openBytesMax);
+            if (undoesInterruptedRestore) {
+                plan.blameMissingNamesOnRestore();
+            }
             makePlan(plan, path, moves);
             requireExpectedCtime(path.live());
             var shortage = conflicts > 0 ? Optional.<String>empty() : fit(plan, path);
             if (shortage.isEmpty()) {
                 show(plan, path);
+                requireSafeRemovals(plan, scope);
                 if (dryRun.wanted && !withoutSnapshot && changes() > result.getCreated()) {
                     forecastUndoSnapshot(path);
                 }
@@ -263,10 +334,12 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         // The blocks of replaced files do not count, because a snapshot may hold them.
         long freeBytes = Files.getFileStore(path.root()).getUsableSpace();
         if (result.getCopiedBytes() - plan.donatedBytes() > freeBytes) {
-            plan.removeFirst();
+            plan.removeFirst(RestorePlan.EarlyRemovals.DONORS);
         }
         lacksSpace = result.getCopiedBytes() - plan.donatedBytes() > freeBytes;
         occupiedBytes = lacksSpace ? plan.occupiedBytes() : 0;
+        openBytes = lacksSpace ? plan.openBytes() : 0;
+        spareBytes = freeBytes - (result.getCopiedBytes() - plan.donatedBytes() - plan.openBytes());
         if (lacksSpace) {
             return Optional.of("the restore needs %s, and %s is free; make room, or restore a part"
                     .formatted(Bytes.human(result.getCopiedBytes() - plan.donatedBytes()), Bytes.human(freeBytes)));
@@ -276,8 +349,25 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         if (QuotaForecast.excess(this, dir, plan).isEmpty()) {
             return Optional.empty();
         }
-        plan.removeFirst();
+        plan.removeFirst(RestorePlan.EarlyRemovals.ALL);
+        volumeLacksRoomForBoth = false;
         return QuotaForecast.excess(this, dir, plan).map(why -> why + "; delete files, have it raised, or restore a part");
+    }
+
+    private void requireSafeRemovals(RestorePlan plan, RestorePlan.Scope scope) {
+        if (plan.removesFirst() && withoutSnapshot && scope.deletes() && result.getFailed() > 0) {
+            throw new CommandFailure("nothing has been changed, because " + RestoreExecutor.DELETES_BEFORE_FAILURE + holdAdvice);
+        }
+        if (holder == null || (!plan.removesFirst() && partlyOverwritten == 0)) {
+            return;
+        }
+        holder.obstacleToRemovals().ifPresent(why -> {
+            throw new CommandFailure("nothing has been changed, because the restore has to remove files first, and cannot hold its "
+                    + "snapshot (" + why + ")" + holdAdvice);
+        });
+        if (holder.mayBeIgnored()) {
+            progress().warn(SnapshotCommand.SLOT_IGNORES_HOLDS);
+        }
     }
 
     /// Somebody may work in a moved tree that has changed, so only the user can decide to take it back.
@@ -309,6 +399,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             var path = RestorePlan.path(step);
             if (step.getAction() == Action.SKIP || step.getAction() == Action.CONFLICT) {
                 complain(path, "cannot be restored", step.getDetail());
+                leavesNamesMissing |= Files.isDirectory(path, LinkOption.NOFOLLOW_LINKS);
             } else if (dryRun.wanted ? step.getAction() != Action.FINISH && !onlySummary
                     : conflicts == 0 && (step.getBesideRestored() || step.getAction() == Action.MOVE
                             || (undoneSource != null && step.getAction() == Action.KEEP))) {
@@ -331,6 +422,9 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
                     "has no room for both versions, so files are removed before the earlier ones come back");
         } else if (partlyOverwritten > 0) {
             say("overlap", partlyOverwritten + " files still have blocks of their earlier versions, so each is missing for a moment");
+        }
+        if (plan.openBytes() > 0) {
+            say("open", "programs have newer versions open, so " + Bytes.human(plan.openBytes()) + " has to be copied");
         }
         long donatedBytes = Math.min(plan.donatedBytes(), result.getCopiedBytes());
         result.setCopiedBytes(result.getCopiedBytes() - donatedBytes).setTakenBackBytes(result.getTakenBackBytes() + donatedBytes);
@@ -382,7 +476,8 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         boolean onlyCreates = steps == result.getCreated();
         boolean deletesNames = (deletes || undoneSource != null) && result.getDeleted() > 0;
         result.clear();
-        var executor = new RestoreExecutor(plan, withoutSnapshot ? 0 : makeUndoSnapshot(plan, path, onlyCreates, deletesNames), this);
+        var executor = new RestoreExecutor(plan, withoutSnapshot ? 0 : makeUndoSnapshot(plan, path, onlyCreates, deletesNames),
+                Objects.requireNonNull(holder), this);
         progress().during(() -> "restoring: %d of %d files, %s of %s".formatted(changes(), steps, Bytes.human(copiedBytes.get()), bytes),
                 () -> {
                     executor.run(path.nearestReadableDirectory());
@@ -496,6 +591,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
 
     private void complain(Path path, String what, String why) {
         failIf(true);
+        leavesNamesMissing |= !Files.exists(path, LinkOption.NOFOLLOW_LINKS);
         environment().err().printf("%s: %s %s: %s%n", spec.qualifiedName(), shown(path), what, SnapshotDiffCommand.escaped(why));
     }
 }

@@ -22,6 +22,7 @@ import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.health.TierFinding;
+import dev.cairn.transaction.RestoreHolds;
 import dev.cairn.transaction.mount.MountStatus;
 import dev.cairn.trees.mirror.MirrorRules;
 import java.time.Duration;
@@ -304,6 +305,10 @@ final class StatusText {
                         Bytes.human(snapshots.getHeldDataBytes())))
                 + (kept.getHourly() + kept.getDaily() + kept.getMonthly() == 0 ? ""
                 : "; the schedule keeps %d hourly, %d daily, %d monthly".formatted(kept.getHourly(), kept.getDaily(), kept.getMonthly())));
+        for (var held : snapshots.getHeldByRestoresList()) {
+            RestoreHolds.of(held).forEach(hold -> add("hold", "%s: %s, begun %s; it %s".formatted(held.getName(), RestoreHolds.name(hold),
+                    ago(hold.getSinceSeconds()), hold.getInterrupted() ? "was interrupted" : "runs as process " + hold.getPid())));
+        }
     }
 
     private void addScrubs() {

@@ -75,7 +75,7 @@ final class OpenFilesDesk {
         var groups = Stream.of(request.getInosList(), request.getWriteBackInosList(), List.of(request.getWrittenIno(), request.getGrew().getIno()))
                 .flatMap(List::stream).filter(ino -> ino != 0).map(GroupFilter::groupOf).distinct().toList();
         var holders = groups.stream().flatMap(group -> locks.holdersOfGroup(group).stream()).collect(Collectors.toSet());
-        boolean concernsReaders = request.getInosCount() > 0 || request.hasGrew();
+        boolean concernsReaders = request.getInosCount() > 0 || request.hasGrew() || request.getCountsReaders();
         return (concernsReaders ? state.mounts() : state.writers()).keySet().stream().filter(rid -> holders.contains(rid) || locks.isUnknown(rid)
                 || groups.stream().anyMatch(group -> users.mayUse(rid, group) && !(request.hasGrew() && users.hasNoOpenFile(rid, group)))).toList();
     }
@@ -142,7 +142,8 @@ final class OpenFilesDesk {
 
     private static void push(DecisionDraft draft, long number, Question question) {
         var ask = AskInUse.newBuilder().setQuestion(number).addAllInos(question.request.getInosList()).setWantsRootFiles(unlinksInRoot(question.request))
-                .addAllWriteBackInos(question.request.getWriteBackInosList()).setWrittenIno(question.request.getWrittenIno());
+                .addAllWriteBackInos(question.request.getWriteBackInosList()).setWrittenIno(question.request.getWrittenIno())
+                .setCountsReaders(question.request.getCountsReaders());
         if (question.request.hasGrew()) ask.setGrew(question.request.getGrew());
         for (long other : question.toHear) draft.send(other, ServerMessage.newBuilder().setAskInUse(ask));
     }

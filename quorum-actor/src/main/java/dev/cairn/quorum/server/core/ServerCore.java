@@ -9,6 +9,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.server.decision.Decision;
 import dev.cairn.quorum.server.decision.DecisionDraft;
@@ -66,6 +67,7 @@ public final class ServerCore {
     private final SizeDesk size;
     private final ChunkDesks chunks;
     private final SnapshotDesk snapshots;
+    private final SnapshotHoldHandler holds;
     private final BlockClaimHandler claims;
     private final FormatDesk formats;
     private final CutDesk cuts;
@@ -116,6 +118,7 @@ public final class ServerCore {
         chunks = new ChunkDesks(state, settings, leases::lives, leases::isHeard, nodes, timeOfDay);
         size = new SizeDesk(state, capacity, chunks.mirror);
         snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0, snapshotLeases);
+        holds = new SnapshotHoldHandler(state, snapshotLeases::isDeleting, settings.tick());
         claims = new BlockClaimHandler(state);
         formats = new FormatDesk(state, chunks.mirror);
         cuts = new CutDesk(state, snapshots, leases, lockTable, horizon, formats, clock);
@@ -373,6 +376,7 @@ public final class ServerCore {
         archive.tick(draft, nowNanos);
         freeing.tick(draft, nowNanos);
         clock.tick(draft, nowNanos);
+        holds.tick(draft, clock.now(nowNanos).getUnixSeconds());
         cuts.tick(draft, nowNanos);
         horizon.answer(draft, lockTable.allKnown());
         merges.offer(draft, 0, nowNanos);
@@ -452,12 +456,19 @@ public final class ServerCore {
         fileLocks.stopWaiting(draft, rid, request.getRequestNr(), waiter);
     }
 
+    private SnapshotsChanged changeSnapshotsAtOnce(ServerRequest request, long nowNanos) {
+        var change = request.getChangeSnapshots();
+        if (!change.hasHold() && !change.hasRestoreHold()) return snapshots.change(draft, change);
+        var changed = change.hasHold() ? holds.change(draft, change.getHold()) : holds.change(draft, change.getRestoreHold(),
+                state.mounts().get(request.getRid()).nodeId, clock.now(nowNanos).getUnixSeconds());
+        return changed.toBuilder().setSlotIgnoresHolds(nodes.anyIgnoresSnapshotHolds()).build();
+    }
+
     private void changeSnapshots(ServerRequest request, long nowNanos) {
         var change = request.getChangeSnapshots();
         if (!change.hasCreate() && !change.hasCut() && !change.hasDelete()) {
             once(request, nowNanos, () -> draft.keepAndReply(request,
-                    ServerReply.newBuilder().setSnapshotsChanged(snapshots.change(draft, change).toBuilder()
-                            .setSlotIgnoresHolds(change.hasHold() && nodes.anyIgnoresSnapshotHolds()))));
+                    ServerReply.newBuilder().setSnapshotsChanged(changeSnapshotsAtOnce(request, nowNanos))));
             return;
         }
         // Not `once`: the mount may make any number of commits while this request waits. The desks recognise a repeat.

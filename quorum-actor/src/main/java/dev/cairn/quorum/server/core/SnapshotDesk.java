@@ -8,7 +8,6 @@ import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.proto.SnapshotHoldChange;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotInfoOrBuilder;
 import dev.cairn.proto.SnapshotList;
@@ -102,8 +101,8 @@ final class SnapshotDesk {
         return switch (change.getBodyCase()) {
             case SCHEDULE -> schedule(draft, change.getSchedule());
             case END_MIRROR -> endMirror(draft, change.getEndMirror());
-            case HOLD -> hold(draft, change.getHold());
             case CREATE, CUT, DELETE -> throw new IllegalArgumentException(change.getBodyCase() + " may have to wait");
+            case HOLD, RESTORE_HOLD -> throw new IllegalArgumentException("holds have their own handler");
             case BODY_NOT_SET -> refused("the server does not know this request: upgrade its node");
         };
     }
@@ -113,16 +112,6 @@ final class SnapshotDesk {
         var pulled = state.snapshots().all().filter(info -> SnapshotKind.PULLED.includes(info, mirror)).map(SnapshotInfo::getNr).toList();
         draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(state.snapshots().schedule()).addAllMirrorEndedSnapshots(pulled));
         return SnapshotsChanged.getDefaultInstance();
-    }
-
-    private SnapshotsChanged hold(DecisionDraft draft, SnapshotHoldChange hold) {
-        var name = hold.getName();
-        var found = state.snapshots().named(name).filter(info -> !leases.isDeleting(info.getNr()));
-        if (found.isEmpty()) return refused(SnapshotTable.noSuch(name));
-        if (hold.getHeld() && SnapshotKind.RESTORE_POINT.includes(found.get()))
-            return refused("a tier's agent has to delete snapshot " + name + " to go on: hold another snapshot");
-        draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(state.snapshots().schedule()).setSnapshotHold(hold));
-        return SnapshotsChanged.newBuilder().setSnapshot(state.snapshots().named(name).orElseThrow()).build();
     }
 
     /// Why this snapshot cannot be made now.
