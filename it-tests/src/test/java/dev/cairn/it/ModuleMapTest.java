@@ -10,7 +10,10 @@ import com.tngtech.archunit.core.importer.ImportOption;
 import com.tngtech.archunit.lang.syntax.ArchRuleDefinition;
 import com.tngtech.archunit.library.Architectures;
 import com.tngtech.archunit.library.dependencies.SlicesRuleDefinition;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 
@@ -95,6 +98,22 @@ class ModuleMapTest {
                 .whereLayer("calls").mayOnlyAccessLayers("wire", "transport", "cache")
                 .whereLayer("admin").mayOnlyAccessLayers("wire", "transport", "cache", "calls")
                 .check(classes);
+    }
+
+    @Test
+    void packages_of_the_node_know_only_those_below_them() {
+        var layers = List.of("config", "cli secret status stopped", "cli.files cluster host member", "crash layout", "volume",
+                "admin notify systemd", "cli.archive gateway", "heartbeat", "restart", "cli.nodes");
+        var layerNrs = new HashMap<>(Map.of("dev.cairn.node", layers.size()));
+        layers.forEach(layer -> Stream.of(layer.split(" ")).forEach(name -> layerNrs.put("dev.cairn.node." + name, layers.indexOf(layer))));
+
+        for (var from : classes.that(resideInAnyPackage("dev.cairn.node.."))) {
+            assertThat(layerNrs).containsKey(from.getPackageName());
+            assertThat(from.getDirectDependenciesFromSelf()).filteredOn(use -> {
+                var to = use.getTargetClass().getPackageName();
+                return !to.equals(from.getPackageName()) && layerNrs.getOrDefault(to, -1) >= layerNrs.get(from.getPackageName());
+            }).isEmpty();
+        }
     }
 
     @Test
