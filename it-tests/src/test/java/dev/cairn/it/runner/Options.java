@@ -14,8 +14,9 @@ import java.util.Optional;
 /// @param search     how long to play new seeds of the simulations; zero: the tests run as usual
 /// @param properties `-D` arguments for the tests
 /// @param budget     how long the whole command may take
+/// @param onlyPending leaves out the jobs that have passed on the present product code
 record Options(Job.Part part, List<String> names, int rounds, boolean skipTests, Duration search, List<String> properties,
-        AllowedSkips skips, Shard shard, Optional<Duration> budget) {
+        AllowedSkips skips, Shard shard, Optional<Duration> budget, boolean onlyPending, boolean onlyLists) {
     /// @param number counts from 1
     record Shard(int number, int count) {
         static Shard parse(String text) {
@@ -34,6 +35,8 @@ record Options(Job.Part part, List<String> names, int rounds, boolean skipTests,
         var shard = new Shard(1, 1);
         Optional<Duration> budget = Optional.empty();
         boolean skipTests = false;
+        boolean onlyPending = false;
+        boolean onlyLists = false;
         int rounds = 1;
         AllowedSkips skips = AllowedSkips.ANY;
         Duration search = Duration.ZERO;
@@ -65,6 +68,10 @@ record Options(Job.Part part, List<String> names, int rounds, boolean skipTests,
                 rounds = Integer.parseInt(words[i]);
             } else if (word.equals("--skips")) {
                 skips = readSkips(++i < words.length ? words[i] : "");
+            } else if (word.equals("--pending")) {
+                onlyPending = true;
+            } else if (word.equals("--list")) {
+                onlyLists = true;
             } else if (word.equals("-DskipTests")) {
                 skipTests = true;
             } else if (word.startsWith("-Dtest=")) {
@@ -77,10 +84,10 @@ record Options(Job.Part part, List<String> names, int rounds, boolean skipTests,
                 names.add(word);
             }
         }
-        return new Options(part, names, rounds, skipTests, search, properties, skips, shard, budget);
+        return new Options(part, names, rounds, skipTests, search, properties, skips, shard, budget, onlyPending, onlyLists);
     }
 
-    private static AllowedSkips readSkips(String file) {
+    static AllowedSkips readSkips(String file) {
         try {
             return new AllowedSkips(Files.readAllLines(Path.of(file)));
         } catch (IOException e) {

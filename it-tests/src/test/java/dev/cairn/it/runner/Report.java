@@ -23,6 +23,7 @@ final class Report {
     private final List<Outcome> outcomes = new ArrayList<>();
     private final List<String> failures = new ArrayList<>();
     private final List<String> deferred = new ArrayList<>();
+    private final List<String> grown = new ArrayList<>();
 
     Report(PrintStream out) {
         this.out = out;
@@ -42,6 +43,10 @@ final class Report {
         }
     }
 
+    synchronized void grown(String job, Duration before, Duration now) {
+        grown.add("%s took %s, and its committed result has %s".formatted(job, time(now), time(before)));
+    }
+
     synchronized void deferred(String job) {
         deferred.add(job);
     }
@@ -51,6 +56,7 @@ final class Report {
         Map<String, Long> reasons = outcomes.stream().filter(outcome -> outcome.result() == Result.SKIPPED)
                 .collect(Collectors.groupingBy(Outcome::reason, TreeMap::new, Collectors.counting()));
         reasons.forEach((reason, count) -> out.printf("skipped %d: %s%n", count, shortened(reason)));
+        grown.forEach(line -> out.printf("grown by half: %s%n", line));
         if (!deferred.isEmpty()) {
             out.printf("%nThe budget had no room for %d jobs, which are deferred to the next run. This command runs them now:%n"
                     + "  ./test all %s%n", deferred.size(), deferred.stream().sorted().collect(Collectors.joining(" \\\n    ")));

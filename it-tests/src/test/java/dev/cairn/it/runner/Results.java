@@ -1,15 +1,17 @@
 package dev.cairn.it.runner;
 
+import dev.cairn.it.runner.Outcome.Result;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
-/// A file with the last result of each job, as lines of `JOB VERDICT SECONDS FINGERPRINT TIME`.
+/// A file with the last result of each job, as lines of `JOB VERDICT SECONDS FINGERPRINT TIME PRODUCT [REASON]`.
 final class Results {
     /// A copy of one machine's results. It gives a new machine the durations, and says which tests have changed since.
     static final Path COMMITTED = Path.of(".ci", "results");
@@ -19,13 +21,25 @@ final class Results {
 
     enum Verdict {
         PASSED, FAILED,
+        /// The job has run no test.
+        SKIPPED,
         /// The budget ended before the job did.
-        STOPPED
+        STOPPED;
+
+        static Verdict of(List<Outcome> outcomes, boolean isStopped) {
+            if (Result.FAILED.countIn(outcomes) > 0) {
+                return FAILED;
+            }
+            boolean hasOnlySkips = Result.SKIPPED.countIn(outcomes) > 0 && Result.PASSED.countIn(outcomes) == 0;
+            return isStopped ? STOPPED : hasOnlySkips ? SKIPPED : PASSED;
+        }
     }
 
     /// @param fingerprint of the sources of the job's tests
     /// @param runBegan    is the same for all jobs of one run
-    record Entry(Verdict verdict, Duration took, String fingerprint, Instant runBegan) {}
+    /// @param product     see [ProductCode]
+    /// @param reason      why the job was skipped; otherwise empty
+    record Entry(Verdict verdict, Duration took, String fingerprint, Instant runBegan, String product, String reason) {}
 
     private Results() {}
 
@@ -33,10 +47,10 @@ final class Results {
         Map<String, Entry> entries = new TreeMap<>();
         if (Files.exists(file)) {
             for (String line : Files.readAllLines(file)) {
-                String[] fields = line.split(" ");
+                String[] fields = line.split(" ", 7);
                 try {
                     entries.put(fields[0], new Entry(Verdict.valueOf(fields[1]), Duration.ofSeconds(Long.parseLong(fields[2])), fields[3],
-                            Instant.parse(fields[4])));
+                            Instant.parse(fields[4]), fields.length > 5 ? fields[5] : "unknown", fields.length > 6 ? fields[6] : ""));
                 } catch (RuntimeException e) {
                     throw new IllegalArgumentException("%s has the unreadable line '%s': delete that line".formatted(file, line), e);
                 }
@@ -49,8 +63,8 @@ final class Results {
         Map<String, Entry> entries = read(file);
         entries.put(job, entry);
         var text = new StringBuilder();
-        entries.forEach((name, last) -> text.append("%s %s %s %s %s\n".formatted(name, last.verdict(), last.took().toSeconds(),
-                last.fingerprint(), last.runBegan())));
+        entries.forEach((name, last) -> text.append("%s %s %s %s %s %s %s".formatted(name, last.verdict(), last.took().toSeconds(),
+                last.fingerprint(), last.runBegan(), last.product(), last.reason()).strip()).append('\n'));
         Path next = Files.createTempFile(Files.createDirectories(file.getParent()), "results", null);
         Files.move(Files.writeString(next, text), file, StandardCopyOption.ATOMIC_MOVE);
     }

@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /// Orders jobs by their last [Results], so that a few runs within a budget cover all of them.
 ///
@@ -22,6 +23,7 @@ record Rotation(Map<String, Entry> committed, Map<String, Entry> local, Map<Stri
     /// Every run has the linter, the search, one POSIX pass and the tests of both promises of compatibility.
     static final Set<String> ALWAYS = Set.of(Job.LINT.name(), Job.SEARCH, "it-tests.posix", "it-tests.ScriptsTest", "it-tests.UpgradeTest",
             "it-tests.RollingUpgradeTest.copiesFromTheLastReleaseKeepTheirMounts");
+    private static final Duration GROWTH_MIN = Duration.ofSeconds(20);
 
     private enum Urgency {
         ALWAYS, FAILED, STOPPED, NEW_OR_CHANGED, UNCHANGED
@@ -78,8 +80,34 @@ record Rotation(Map<String, Entry> committed, Map<String, Entry> local, Map<Stri
         return switch (last.verdict()) {
             case FAILED -> Urgency.FAILED;
             case STOPPED -> Urgency.STOPPED;
-            case PASSED -> last.fingerprint().equals(fingerprints.get(job.name())) ? Urgency.UNCHANGED : Urgency.NEW_OR_CHANGED;
+            case PASSED, SKIPPED -> hasSameTests(job, last) ? Urgency.UNCHANGED : Urgency.NEW_OR_CHANGED;
         };
+    }
+
+    private boolean hasSameTests(Job job, Entry last) {
+        return last.fingerprint().equals(fingerprints.get(job.name()));
+    }
+
+    /// Why the job has not passed on this product code, with its present tests. The result is empty if it has.
+    Optional<String> whyPending(Job job, String product) {
+        var ofProduct = Stream.of(local.get(job.name()), committed.get(job.name()))
+                .filter(entry -> entry != null && entry.product().equals(product)).max(Comparator.comparing(Entry::runBegan));
+        if (ofProduct.isEmpty()) {
+            return Optional.of("has not run on this product code");
+        }
+        return Optional.ofNullable(switch (ofProduct.get().verdict()) {
+            case FAILED -> "has failed";
+            case STOPPED -> "was stopped";
+            case SKIPPED -> "was skipped: " + ofProduct.get().reason();
+            case PASSED -> hasSameTests(job, ofProduct.get()) ? null : "has changed since its pass";
+        });
+    }
+
+    /// The committed duration, if the job has grown by half since. A short job doubles by chance.
+    Optional<Duration> outgrown(Job job, Duration took) {
+        return Optional.ofNullable(committed.get(job.name())).filter(last -> last.verdict() == Verdict.PASSED && !job.searches())
+                .map(Entry::took).filter(before -> took.minus(before).compareTo(GROWTH_MIN) >= 0
+                        && took.multipliedBy(2).compareTo(before.multipliedBy(3)) >= 0);
     }
 
     /// A job that failed in the last run is no longer in the plan. It may have been renamed, and any new job may be it.

@@ -38,7 +38,8 @@ class RotationTest {
     }
 
     private static Entry entry(Verdict verdict, String fingerprint, int run) {
-        return new Entry(verdict, Duration.ofMinutes(4), fingerprint, Instant.ofEpochSecond(run));
+        return new Entry(verdict, Duration.ofMinutes(4), fingerprint, Instant.ofEpochSecond(run), "product",
+                verdict == Verdict.SKIPPED ? "needs root and /dev/fuse" : "");
     }
 
     @Test
@@ -106,11 +107,40 @@ class RotationTest {
     }
 
     @Test
+    void a_job_is_pending_until_its_present_tests_have_passed_on_the_present_product() {
+        var skip = new Outcome(Outcome.Result.SKIPPED, "A#b", "needs root");
+        assertThat(Verdict.of(List.of(skip), false)).isEqualTo(Verdict.SKIPPED);
+        assertThat(Verdict.of(List.of(skip, new Outcome(Outcome.Result.PASSED, "A#c", "")), false)).isEqualTo(Verdict.PASSED);
+        var names = List.of("passed", "elsewhere", "failed", "skipped", "changed", "new");
+        var rotation = new Rotation(Map.of("elsewhere", entry(Verdict.PASSED, "a", 1), "failed", entry(Verdict.PASSED, "a", 1)),
+                Map.of("passed", entry(Verdict.PASSED, "a", 2), "failed", entry(Verdict.FAILED, "a", 2),
+                        "skipped", entry(Verdict.SKIPPED, "a", 2), "changed", entry(Verdict.PASSED, "b", 2)),
+                names.stream().collect(Collectors.toMap(name -> name, _ -> "a")));
+
+        assertThat(names).filteredOn(name -> rotation.whyPending(job(name), "product").isEmpty()).containsExactly("passed", "elsewhere");
+        assertThat(rotation.whyPending(job("skipped"), "product")).contains("was skipped: needs root and /dev/fuse");
+        assertThat(names).allMatch(name -> rotation.whyPending(job(name), "changed product").isPresent());
+        assertThat(rotation.outgrown(job("elsewhere"), Duration.ofMinutes(6))).contains(Duration.ofMinutes(4));
+        assertThat(rotation.outgrown(job("elsewhere"), Duration.ofMinutes(5))).isEmpty();
+    }
+
+    @Test
+    void only_a_change_of_the_product_changes_its_fingerprint(@TempDir Path root) throws Exception {
+        var source = Files.writeString(Files.createDirectories(root.resolve("node/src/main")).resolve("A.java"), "one");
+        var before = ProductCode.fingerprint(root);
+        Files.writeString(Files.createDirectories(root.resolve("node/src/test")).resolve("ATest.java"), "test");
+        Files.writeString(Files.createDirectories(root.resolve("deploy")).resolve("README.md"), "text");
+        assertThat(ProductCode.fingerprint(root)).isEqualTo(before);
+        Files.writeString(source, "two");
+        assertThat(ProductCode.fingerprint(root)).isNotEqualTo(before);
+    }
+
+    @Test
     void results_are_kept_and_a_damaged_line_is_named(@TempDir Path dir) throws Exception {
         Path file = dir.resolve("new/results");
         Results.put(file, "a", entry(Verdict.FAILED, "1", 1));
-        Results.put(file, "b", entry(Verdict.PASSED, "2", 2));
-        assertThat(Results.read(file)).isEqualTo(Map.of("a", entry(Verdict.FAILED, "1", 1), "b", entry(Verdict.PASSED, "2", 2)));
+        Results.put(file, "b", entry(Verdict.SKIPPED, "2", 2));
+        assertThat(Results.read(file)).isEqualTo(Map.of("a", entry(Verdict.FAILED, "1", 1), "b", entry(Verdict.SKIPPED, "2", 2)));
         Files.writeString(file, "a FAI");
         assertThatThrownBy(() -> Results.read(file)).hasMessageContaining("'a FAI': delete that line");
     }

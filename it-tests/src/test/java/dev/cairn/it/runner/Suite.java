@@ -8,6 +8,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.SplittableRandom;
@@ -22,6 +23,7 @@ final class Suite {
 
     private final Instant began = Instant.ofEpochSecond(Long.getLong("cairn.test.began", Instant.now().getEpochSecond()));
     private final Report report = new Report(System.out);
+    private final String product = ProductCode.fingerprint(Path.of(".").toRealPath());
     private final Options options;
     private final Rotation rotation;
     private final List<Job> jobs;
@@ -32,7 +34,8 @@ final class Suite {
         List<TestClass> classes = TestClass.findAll(Path.of(""));
         List<Job> plan = Plan.of(classes, options);
         rotation = new Rotation(Results.read(Results.COMMITTED), Results.read(Results.LOCAL), Plan.fingerprints(plan, classes));
-        List<Job> shard = rotation.shard(plan, options.shard());
+        List<Job> shard = rotation.shard(plan, options.shard()).stream()
+                .filter(job -> !options.onlyPending() || rotation.whyPending(job, product).isPresent()).toList();
         jobs = options.budget().isPresent() ? rotation.mostUrgentFirst(shard, options.properties().hashCode()) : shard;
         processes = new JobProcess(options);
     }
@@ -44,6 +47,11 @@ final class Suite {
         } catch (IllegalArgumentException wrong) {
             System.err.println("test: " + wrong.getMessage());
             System.exit(2);
+            return;
+        }
+        if (suite.options.onlyLists()) {
+            suite.jobs.stream().sorted(Comparator.comparing(Job::name)).forEach(job -> System.out.printf("%-60s %s%n", job.name(),
+                    suite.rotation.whyPending(job, suite.product).orElse("has passed")));
             return;
         }
         // Ctrl-C reaches the whole process group, but kill(1) reaches only this process.
@@ -120,15 +128,25 @@ final class Suite {
                 end.stopped() ? unfinished(job).stream() : Stream.empty()).toList();
         report.ended(job.name(), outcomes, properties, log, took);
         JUnitXml.write(log.resolveSibling("TEST-" + job.name() + ".xml"), job.name(), outcomes, took);
-        // A pass with other properties, or with skips that nobody has judged, must not clear a failure.
+        // A pass with other properties must not clear a failure.
         boolean isUsual = job.searches() ? options.budget().isPresent() && properties.size() == 1 : properties.equals(job.properties());
-        if (isUsual && !options.skips().equals(AllowedSkips.ANY) && !options.selectsClasses()) {
-            Verdict verdict = Result.FAILED.countIn(outcomes) > 0 ? Verdict.FAILED : end.stopped() ? Verdict.STOPPED : Verdict.PASSED;
+        Verdict verdict = Verdict.of(outcomes, end.stopped());
+        if (isUsual && !options.selectsClasses() && hasOnlyKnownSkips(job, outcomes)) {
             String fingerprint = job.searches() ? properties.getFirst().substring(SEED.length())
                     : rotation.fingerprints().getOrDefault(job.name(), "0");
-            Results.put(Results.LOCAL, job.name(), new Results.Entry(verdict, took, fingerprint, began));
+            Results.put(Results.LOCAL, job.name(), new Results.Entry(verdict, took, fingerprint, began, product,
+                    verdict == Verdict.SKIPPED ? outcomes.getFirst().reason() : ""));
+        }
+        if (isUsual && !options.selectsClasses() && verdict == Verdict.PASSED) {
+            rotation.outgrown(job, took).ifPresent(before -> report.grown(job.name(), before, took));
         }
         return job;
+    }
+
+    /// A skip that nobody has judged must not clear a failure either.
+    private boolean hasOnlyKnownSkips(Job job, List<Outcome> outcomes) {
+        var known = options.skips().equals(AllowedSkips.ANY) ? Options.readSkips(".ci/skips") : options.skips();
+        return outcomes.stream().allMatch(outcome -> known.judge(job.name(), outcome).equals(outcome));
     }
 
     /// Defers the job, or returns its failure if it is required.
