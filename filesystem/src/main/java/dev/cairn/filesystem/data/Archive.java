@@ -16,6 +16,7 @@ import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Tags;
+import dev.cairn.filesystem.UncheckedNote;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Restored;
@@ -23,6 +24,7 @@ import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 
@@ -189,6 +191,7 @@ public final class Archive {
         var there = Extents.atOrAfter(tx, move.target, toOffset / BLOCK);
         if (there != null && there.first() < Extents.blocks(end)) throw EINVAL.failure();
         long done = bytes(move.blocks(toOffset / BLOCK, Extents.blocks(end)), toOffset, length);
+        UncheckedNote.add(tx, move.target, move.received);
         move.target.size = Math.max(move.target.size, toOffset + done);
         move.target.touched(now);
         Inodes.storeContents(tx, move.target);
@@ -205,6 +208,7 @@ public final class Archive {
         final long available;
         /// Extents that may still be moved by this operation.
         int room = EXTENTS_PER_STEP;
+        final List<Mapping> received = new ArrayList<>();
 
         Move(Tx tx, long from, long fromOffset, long to, long toOffset, long length) {
             checkRange(fromOffset, length);
@@ -241,7 +245,8 @@ public final class Archive {
                 if (part.online() && Checksums.areKept(tx))
                     Checksums.put(tx, target, part.first() + shift, Checksums.get(tx, source.ino, part.first(), part.end()));
                 Checksums.remove(tx, source, part);
-                Extents.add(tx, target, new Mapping(part.first() + shift, part.count(), part.place(), part.flags()));
+                received.add(new Mapping(part.first() + shift, part.count(), part.place(), part.flags()));
+                Extents.add(tx, target, received.getLast());
             }
             // The source may have had more bytes in the block that is the target's last one now.
             if (!Checksums.areKept(tx)) tx.cut(target.ino);

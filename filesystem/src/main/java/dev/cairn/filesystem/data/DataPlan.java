@@ -96,6 +96,12 @@ public final class DataPlan {
         return plan;
     }
 
+    /// Makes a planned read ask every copy, past the page cache.
+    public DataPlan pastCaches() {
+        firstSums = new long[(int) Math.ceilDiv(bytes, Sizes.BLOCK_BYTES)];
+        return this;
+    }
+
     public long ino() {
         return ino;
     }

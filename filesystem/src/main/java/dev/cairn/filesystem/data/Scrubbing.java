@@ -88,7 +88,7 @@ public final class Scrubbing {
             end = Math.min(limit, mapping.end());
         }
         FileData.planRead(tx, ino, first * BLOCK, (end - first) * BLOCK, plan);
-        plan.firstSums = new long[(int) Extents.blocks(plan.bytes)];
+        plan.pastCaches();
         return inode;
     }
 

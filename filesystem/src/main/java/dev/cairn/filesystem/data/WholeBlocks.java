@@ -9,6 +9,7 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.Retention;
+import dev.cairn.filesystem.UncheckedNote;
 import dev.cairn.filesystem.Usage;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
@@ -81,6 +82,12 @@ public record WholeBlocks(long fileBytes, List<Stretch> stretches, long nextBloc
         return stretches.stream().map(Stretch::extent).toList();
     }
 
+    /// The same page without these blocks of the device.
+    public WholeBlocks without(ExtentSet blocks) {
+        return new WholeBlocks(fileBytes, stretches.stream().flatMap(stretch -> blocks.outside(stretch.extent.blocks()).stream()
+                .map(stretch.extent::partAt).map(part -> new Stretch(part, stretch.sumsOf(part)))).toList(), nextBlock);
+    }
+
     /// The parts of this page that the other file's page has at the same offset and in the same place, and so with the same bytes.
     public List<Mapping> sharedWith(WholeBlocks other) {
         var shared = new ArrayList<Mapping>();
@@ -124,6 +131,7 @@ public record WholeBlocks(long fileBytes, List<Stretch> stretches, long nextBloc
             throw Errno.EBUSY.failure();
         }
         if (!given.isEmpty()) {
+            UncheckedNote.add(tx, file, given);
             file.touched(now);
             Inodes.storeContents(tx, file);
         }

@@ -10,6 +10,7 @@ import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.OfflineContents;
 import dev.cairn.filesystem.data.WholeBlocks;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.calls.AttributeGuard;
 import dev.cairn.fuse.calls.RemovalGuard;
@@ -113,7 +114,7 @@ final class AdminRestores {
         var asked = call.asked.getSurveyBlocks();
         var client = call.request.calls.client;
         WholeBlocks page = call.read(OperationKind.GETATTR, tx -> Attributes.get(tx, call.ino()).isRegular()
-                ? WholeBlocks.of(tx, call.ino(), asked.getFirstBlock()) : new WholeBlocks(0, List.of(), 0));
+                ? new SoundPages(client, tx, call.ino()).from(asked.getFirstBlock()) : new WholeBlocks(0, List.of(), 0));
         var survey = reply.getBlocksSurveyedBuilder().setNextBlock(page.nextBlock());
         var others = new ExtentSet();
         page.extents().forEach(extent -> others.include(extent.blocks()));
@@ -150,7 +151,9 @@ final class AdminRestores {
         var calls = call.request.calls;
         var buffer = call.request.buffer;
         var asked = call.asked.getTakeBackBlocks();
-        var page = WholeBlocks.of(calls.client.snapshots.open(nr), SnapshotNodes.ino(buffer.node()), asked.getFirstBlock());
+        call.request.mayWait();
+        var page = new SoundPages(calls.client, calls.client.snapshots.open(nr), SnapshotNodes.ino(buffer.node()))
+                .from(asked.getFirstBlock());
         long blocks = 0;
         List<Mapping> given;
         do {
@@ -163,6 +166,7 @@ final class AdminRestores {
             blocks += given.stream().mapToLong(Mapping::count).sum();
         } while (given.size() >= Tx.CLAIM_EXTENTS_MAX);
         if (blocks > 0) {
+            calls.client.chunks().uncheckedBytes().addAndGet(blocks * Sizes.BLOCK_BYTES);
             call.request.dropPages(asked.getIntoIno(), 0, page.fileBytes());
         }
         reply.getBlocksTakenBackBuilder().setBlocks(blocks).setNextBlock(page.nextBlock());

@@ -6,6 +6,7 @@ import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Mapping;
+import dev.cairn.filesystem.UncheckedNote;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Preallocation;
@@ -93,6 +94,10 @@ final class SimulatedRestore {
     private void takeBack(Tx tx) {
         requireSameMount();
         taken = page.giveTo(tx, snapshotNr, ino, 0, program.now());
+        // Version 0.9 sets no note, so only the server keeps a verification from missing its blocks.
+        if (snapshotNr % 2 == 1 || world.omits(Omission.RESTORE_RESTARTS_VERIFICATION)) {
+            UncheckedNote.remove(tx, ino, Long.MAX_VALUE);
+        }
     }
 
     /// The bridge tells a program of the changes that an eviction has lost.

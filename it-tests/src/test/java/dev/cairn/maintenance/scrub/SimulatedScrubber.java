@@ -60,7 +60,7 @@ public final class SimulatedScrubber {
             Consumer<SweepStep> beforeSweep) {
         var view = new ScrubView(mount, status, io, time, () -> true);
         var sweeps = new Sweeps(view);
-        var inspection = new Inspection(view, new Repair(view), found);
+        var inspection = new Inspection(view, new Repair(view, _ -> List.of()), found);
         return new Reading() {
             private boolean busy;
 
@@ -77,7 +77,7 @@ public final class SimulatedScrubber {
                 beforeSweep.accept(order);
                 enter();
                 try {
-                    return sweeps.step(order);
+                    return sweeps.step(Sweeps.SERVICE, order);
                 } finally {
                     busy = false;
                 }

@@ -29,7 +29,7 @@ public final class SteppedScrub {
     public SteppedScrub(MountClient client, long heapBytesMax) {
         this.heapBytesMax = heapBytesMax;
         mount = new ScrubView(client, () -> false);
-        inspection = new Inspection(mount, new Repair(mount), found::add);
+        inspection = new Inspection(mount, new Repair(mount, _ -> List.of()), found::add);
         order.getDiskBuilder().setDevice(ChunkMap.DATA_DEVICE);
         restartReader();
     }

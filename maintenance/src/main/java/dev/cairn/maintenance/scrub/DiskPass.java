@@ -18,6 +18,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.slf4j.Logger;
@@ -32,10 +33,12 @@ final class DiskPass {
 
     /// What the passes of one node have in common.
     ///
-    /// @param links to the node of a device
-    /// @param ended runs when a pass has finished or failed
+    /// @param links   to the node of a device
+    /// @param ended   runs when a pass has finished or failed
+    /// @param service of [Sweeps]
+    /// @param rereadsChangedFiles see `ScrubReport`
     record Surroundings(String node, ScrubView live, Sweeps sweeps, Function<VolumeDevice, CompletionStage<Link>> links, RateLimit limit,
-            Runnable ended) {}
+            Runnable ended, int service, BooleanSupplier rereadsChangedFiles) {}
 
     private final Surroundings around;
     private final DiskPassCore core;
@@ -147,10 +150,12 @@ final class DiskPass {
     }
 
     private void sweep(DiskPassCore.Read read) throws InterruptedException {
+        var order = read.order().toBuilder()
+                .setRereadsChangedFiles(state.getVerifyVersion() == 0 && around.rereadsChangedFiles.getAsBoolean()).build();
         try {
-            core.swept(read, !read.byOwner() ? around.sweeps.step(read.order())
+            core.swept(read, !read.byOwner() ? around.sweeps.step(around.service, order)
                     : around.links.apply(read.device()).toCompletableFuture().get(LINK_WITHIN.toMillis(), TimeUnit.MILLISECONDS)
-                            .ask(Sweeps.SERVICE, read.order(), Swept.parser()).toCompletableFuture().get());
+                            .ask(around.service, order, Swept.parser()).toCompletableFuture().get());
         } catch (ExecutionException | TimeoutException e) {
             LOG.atLevel(state.getReader().equals(around.node) ? Level.DEBUG : Level.INFO)
                     .log("the scrub reads {} over the network, because its node cannot: {}", ChunkIo.describe(read.device()), e.toString());

@@ -131,7 +131,8 @@ final class Pass {
         if (Scrubber.isComplete(report)) {
             report.setFinishedSec(report.getEndedSec()).getProgressBuilder().setTotalBytes(report.getProgress().getDoneBytes());
         }
-        LOG.info("the scrub has read {} files{}", report.getProgress().getFiles(),
+        LOG.info("{}{}", around.service() == Sweeps.CHECK_SERVICE ? "the check of unread blocks has ended"
+                : "the scrub has read %d files".formatted(report.getProgress().getFiles()),
                 Scrubber.isComplete(report) ? "" : ", and is incomplete");
     }
 

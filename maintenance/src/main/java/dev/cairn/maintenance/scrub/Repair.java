@@ -26,6 +26,8 @@ import java.lang.foreign.ValueLayout;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
+import java.util.function.LongFunction;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -40,12 +42,15 @@ final class Repair {
     private static final int POLICY_BYTES_MAX = 1 << 20;
 
     private final ScrubView mount;
+    private final LongFunction<List<Damage>> servedByTiers;
     private final CopyReader copies = new CopyReader();
     private final MemorySegment block = Arena.ofAuto().allocate(BLOCK, BLOCK);
     private final DataPlan plan = DataPlan.forExamination();
 
-    Repair(ScrubView mount) {
+    /// @param servedByTiers the listed owners of a block in snapshots whose readers get it from a tier
+    Repair(ScrubView mount, LongFunction<List<Damage>> servedByTiers) {
         this.mount = mount;
+        this.servedByTiers = servedByTiers;
     }
 
     /// One entry for the live file and for each snapshot in which the block is on the device and is damaged.
@@ -81,7 +86,8 @@ final class Repair {
                 return;
             }
             if (what == null || view.isDeleted()) return;
-            var damage = view.damage(Damage.Kind.DATA_BLOCK, ino, what).setOffset(offset).setDataVersion(inode.dataVersion);
+            var damage = view.damage(Damage.Kind.DATA_BLOCK, ino, what).setOffset(offset).setDataVersion(inode.dataVersion)
+                    .setBlock(Scrubbing.firstPlace(plan));
             if (isDamagedLive(found, inode)) damage.setNotRepairedBecause("the live file, which has the same contents, is not repaired");
             else repair(view, inode, damage);
             found.add(damage.build());
@@ -104,29 +110,48 @@ final class Repair {
         copies.clear();
     }
 
+    /// A restored file has no copy in a tier yet, but the snapshot's file from which it has the block may have one.
     private void repair(ScrubView view, Inode inode, Damage.Builder damage) {
         var reasons = new ArrayList<String>();
         boolean live = view.snapshotNr == 0;
+        var tier = repairFrom(view, new FileBlock(inode.ino, plan.offset()), live, reasons);
+        for (var other : live ? servedByTiers.apply(damage.getBlock()) : List.<Damage>of()) {
+            var snapshot = tier.isPresent() || other.getIno() == inode.ino ? null : mount.inOrNull(other.getSnapshot());
+            try {
+                if (snapshot != null) tier = repairFrom(snapshot, FileBlock.of(other), true, reasons);
+            } catch (Errno.Failure e) {
+                reasons.add("snapshot %s cannot be read (%s)".formatted(other.getSnapshotName(), e.errno()));
+            }
+        }
+        var none = live ? "no tier has this version of the file" : "no tier had this version of the file when the snapshot was made";
+        tier.ifPresentOrElse(damage::setRepairedFrom,
+                () -> damage.setNotRepairedBecause(reasons.isEmpty() ? none : String.join("; ", reasons)));
+    }
+
+    /// Returns the tier whose copy of the owner's file has the plan's block.
+    ///
+    /// @param writes the plan is of a live file, which gets the block
+    private Optional<String> repairFrom(ScrubView view, FileBlock owner, boolean writes, List<String> reasons) {
+        var inode = view.get(tx -> Attributes.get(tx, owner.ino()));
         for (var note : view.get(tx -> Scrubbing.copies(tx, inode))) {
             var tier = new String(note.name(), UTF_8).substring(TierCopy.attribute("").length());
-            boolean current = CopyNote.of(note.value()).equals(new CopyNote(inode.dataVersion, inode.size));
-            if (!current && !live) continue;
+            boolean current = CopyNote.of(note.value()).equals(new CopyNote(inode.dataVersion, inode.size))
+                    && (owner.ino() != plan.ino() || inode.dataVersion == plan.dataVersion());
+            if (!current && view.snapshotNr != 0) continue;
             try {
                 var policy = policy(tier);
-                fetch(policy, note, plan.offset(), block);
+                fetch(policy, note, owner.offset(), block);
                 if (!current) requireProof(policy, note);
                 else if (Scrubbing.contradicts(plan, block)) throw new IOException("its copy does not match the block's checksum");
-                if (live && !restore() && !mount.replace(plan, block)) {
+                if (writes && !restore() && !mount.replace(plan, block)) {
                     throw new IOException("the file has changed, or the volume is full or read-only");
                 }
-                damage.setRepairedFrom(tier);
-                return;
+                return Optional.of(tier);
             } catch (IOException e) {
                 reasons.add("tier " + tier + ": " + e.getMessage());
             }
         }
-        var none = live ? "no tier has this version of the file" : "no tier had this version of the file when the snapshot was made";
-        damage.setNotRepairedBecause(reasons.isEmpty() ? none : String.join("; ", reasons));
+        return Optional.empty();
     }
 
     /// One block of a copy, with zeros behind the copy's end.

@@ -67,7 +67,20 @@ public record ScrubSchedule(int everyDays, long finishedSeconds, ScrubReport own
                 .filter(first -> first.getNode().equals(self)).map(_ -> node -> !present.contains(node));
     }
 
-    private static boolean isClient(NodeSummary node) {
+    /// The node that checks the blocks which files have received unread. They take their turns as for a scrub.
+    ///
+    /// @param nodes the current summaries
+    public static Optional<NodeSummary> checker(List<NodeSummary> nodes) {
+        return nodes.stream().filter(NodeSummary::hasUncheckedBlocks).min(Comparator.comparing(NodeSummary::getReadOnly)
+                .thenComparing(ScrubSchedule::isClient).thenComparing(NodeSummary::getNode));
+    }
+
+    /// Whether a node before version 0.10 can move blocks to other files, which get no note then.
+    public static boolean hasOlderWriter(List<NodeSummary> nodes) {
+        return nodes.stream().anyMatch(node -> node.hasIdle() && !node.getReadOnly() && !node.hasUncheckedBlocks());
+    }
+
+    public static boolean isClient(NodeSummary node) {
         return !node.hasSlot() && node.getDisksCount() == 0;
     }
 

@@ -128,6 +128,18 @@ public final class ScrubView {
         return client.snapshots.all().stream().map(SnapshotInfo::getNr).toList();
     }
 
+    /// The numbers of the snapshots that may have changes after this seq. A snapshot can have later changes than its own seq says.
+    List<Integer> snapshotNrsAfter(long seq) {
+        var all = client.snapshots.all();
+        long older = all.stream().filter(snapshot -> snapshot.getSeq() < seq).count();
+        return all.stream().skip(Math.max(0, older - 1)).map(SnapshotInfo::getNr).toList();
+    }
+
+    /// Those of the data blocks that only snapshots have. A server that cannot say grants no restores either.
+    List<Extent> keptAmong(List<Extent> blocks) {
+        return client.snapshots.describe(blocks).map(states -> Extent.of(states.getKeptList())).orElse(blocks);
+    }
+
     /// It changes when the mount has been given up and has registered again. Reads that were planned before fail on sound blocks.
     long rid() {
         return status.get().rid();
@@ -235,9 +247,18 @@ public final class ScrubView {
 
     /// Runs an operation on the live volume. False when the file has changed, or the volume is full or read-only.
     boolean tryChange(Consumer<Tx> body) {
+        return tryChange(Hold.ALLOCATE, body);
+    }
+
+    /// As [#tryChange], for what takes no room or a bounded amount, and has to work on a full volume too.
+    boolean tryTidy(Consumer<Tx> body) {
+        return tryChange(Hold.MODIFY, body);
+    }
+
+    private boolean tryChange(Hold hold, Consumer<Tx> body) {
         if (readOnly.getAsBoolean()) return false;
         try {
-            return client.run(NAME, Hold.ALLOCATE, null, tx -> {
+            return client.run(NAME, hold, null, tx -> {
                 body.accept(tx);
                 return true;
             });

@@ -1,8 +1,13 @@
 package dev.cairn.maintenance.scrub;
 
+import static dev.cairn.maintenance.scrub.DamageList.isRepaired;
+
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.BadBlock;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.Extent;
 import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.data.KnownDamage;
 import dev.cairn.link.Link;
 import dev.cairn.linux.FileNames;
 import dev.cairn.proto.CopiesReport;
@@ -14,6 +19,7 @@ import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubReport.State;
 import dev.cairn.proto.ScrubReportOrBuilder;
 import dev.cairn.proto.ScrubSummary;
+import dev.cairn.proto.UncheckedBlocks;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.replication.io.Urgency;
@@ -36,17 +42,17 @@ import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
-import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.SequencedSet;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletionStage;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -59,27 +65,13 @@ public final class Scrubber implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(Scrubber.class);
     private static final Duration TEND_EVERY = Duration.ofMillis(250);
     private static final Duration TEND_IDLE_EVERY = Duration.ofSeconds(1);
-    private static final int LISTED_MAX = 1000;
+    /// For so long a search for the owners of blocks keeps the repairer from its other work.
+    private static final Duration SEARCH_SLICE = Duration.ofSeconds(1);
     /// How often the state is saved, and damaged files are looked at for whether they have been replaced.
     private static final Duration TIDY_EVERY = Duration.ofSeconds(5);
     /// A bucket may be back, or a cold object thawed.
     private static final Duration RETRY_EVERY = Duration.ofHours(1);
     private static final Duration ENDS_WITHIN = Duration.ofSeconds(5);
-
-    /// Tells one damage from another. `what` is empty for a data block.
-    private record Place(int snapshot, long ino, long offset, String what) {
-        static Place of(Damage damage) {
-            return new Place(damage.getSnapshot(), damage.getIno(), damage.getOffset(),
-                    damage.getKind() == Damage.Kind.DATA_BLOCK ? "" : damage.getWhat());
-        }
-    }
-
-    /// A block of a file, in the live volume and in all snapshots.
-    private record Suspect(long ino, long offset) {
-        static Suspect of(Damage damage) {
-            return new Suspect(damage.getIno(), damage.getOffset());
-        }
-    }
 
     final Sweeps sweeps;
     private final MountClient client;
@@ -93,42 +85,51 @@ public final class Scrubber implements AutoCloseable {
     private final Worker repairer = new Worker("damage", TIDY_EVERY, this::work);
     /// Apart from the repairer, which may wait for a tier.
     private final Worker tender = new Worker("scrub", TEND_EVERY, this::tendPasses);
+    private final BlockChecker checker;
+    private final Worker checking = new Worker("block-check", TEND_EVERY, this::tendCheck);
     private final Object saving = new Object();
     private ScrubReport saved;
     private volatile boolean closed;
-    /// The damaged blocks have been looked for in the snapshots up to this one. Only the repairer uses these three.
+    private volatile boolean rereadsChangedFiles;
+
+    // Only the repairer uses these.
+    /// The damaged blocks have been looked for in the snapshots up to this one.
     private int examinedSnapshot;
+    /// The bad blocks that a live file seemed to have at the last look, although only snapshots were listed.
+    private Set<Long> strayBlocks = Set.of();
+    private DamageList.Wanted wanted;
+    private OwnerSearch search;
     private long tidiedNanos = System.nanoTime();
     private long retriedNanos = tidiedNanos;
 
     // Guarded by this.
     private final Verifications verifications;
-    private final Map<Place, Damage> damage = new LinkedHashMap<>();
+    private final DamageList damage;
     /// Data blocks that wait to be examined.
-    private final SequencedSet<Suspect> suspects = new LinkedHashSet<>();
+    private final SequencedSet<FileBlock> suspects = new LinkedHashSet<>();
     private final Deque<BadBlock.OfRun> suspectRuns = new ArrayDeque<>();
     private Pass pass;
     private boolean reviewing;
     private long devicesIn = Long.MAX_VALUE;
-    private long unlisted;
-    private long inherited;
     private long scheduledSinceSeconds;
 
     private Scrubber(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters, String node,
             Function<VolumeDevice, CompletionStage<Link>> links) {
         this.client = client;
         mount = new ScrubView(client, readOnly);
-        repair = new Repair(mount);
+        repair = new Repair(mount, this::servedByTiers);
         unwritten = new UnwrittenExtents(mount);
         this.stateFile = stateFile;
         saved = load(stateFile);
-        saved.getDamageList().forEach(one -> damage.put(Place.of(one), one));
-        unlisted = saved.getDamageUnlisted();
-        inherited = saved.getDamageInherited();
+        damage = new DamageList(saved);
+        rereadsChangedFiles = saved.getRereadsChangedFiles() || (saved.getDisksCount() > 0 && !saved.hasBlockCheck());
         handover = new FindingsHandover(mount, node, this, saved.equals(ScrubReport.getDefaultInstance()));
         scheduledSinceSeconds = saved.getScheduledSinceSec();
         sweeps = new Sweeps(mount);
-        around = new DiskPass.Surroundings(node, mount, sweeps, links, new RateLimit(System.nanoTime()), tender::wake);
+        around = new DiskPass.Surroundings(node, mount, sweeps, links, new RateLimit(System.nanoTime()), tender::wake,
+                Sweeps.SERVICE, () -> rereadsChangedFiles);
+        checker = new BlockChecker(new DiskPass.Surroundings(node, mount, sweeps, links, new RateLimit(System.nanoTime()), checking::wake,
+                Sweeps.CHECK_SERVICE, () -> false), this::newInspection, saved.getBlockCheck(), this::save);
         pass = new Pass(around, this::newInspection, saved);
         verifications = new Verifications(around, this::newInspection, saved.getVerificationsList());
         repaired = Counter.builder("cairn.data.repaired.blocks").description("Damaged blocks replaced from a tier").register(meters);
@@ -144,8 +145,9 @@ public final class Scrubber implements AutoCloseable {
                 .description("Damaged blocks and files that this node has found and not repaired").register(meters);
         Gauge.builder("cairn.scrub.finished.timestamp.seconds", scrubber, self -> (double) self.status().getFinishedSec())
                 .description("When this node last finished a scrub; 0: never").register(meters);
-        scrubber.retryRepairs();
+        scrubber.reexamine(DamageList::isBadBlock);
         scrubber.repairer.start();
+        scrubber.checking.start();
         scrubber.tender.start();
         return scrubber;
     }
@@ -161,10 +163,10 @@ public final class Scrubber implements AutoCloseable {
                 pass.cancel();
                 pass = new Pass(around, this::newInspection, ScrubReport.newBuilder().setProgress(ScrubProgress.getDefaultInstance())
                         .setStartedSec(Instant.now().getEpochSecond()).setFinishedSec(last.getFinishedSec()).build());
-                unlisted = 0;
-                damage.values().removeIf(one -> isRepaired(one) || one.getKind() != Damage.Kind.DATA_BLOCK);
+                rereadsChangedFiles = false;
+                damage.beginScrub();
             }
-            retryRepairs();
+            reexamine(DamageList::isBadBlock);
             // The known damage is looked at first, so that the scrub does not end with entries that no longer hold.
             reviewing = !suspects.isEmpty();
             pass.resume(bytesPerSecond);
@@ -175,7 +177,16 @@ public final class Scrubber implements AutoCloseable {
     }
 
     private Inspection newInspection() {
-        return new Inspection(mount, repair, this::found);
+        return new Inspection(mount, repair, this::inspected);
+    }
+
+    /// A snapshot may have a live file's block in another file, of which a tier has a copy.
+    private synchronized void inspected(Damage one) {
+        found(one);
+        if (one.getSnapshot() == 0 && DamageList.isBadBlock(one)) {
+            damage.want(one);
+            repairer.wake();
+        }
     }
 
     public ScrubReport stop() {
@@ -186,8 +197,19 @@ public final class Scrubber implements AutoCloseable {
     }
 
     public synchronized ScrubReport status() {
-        return pass.status().addAllDamage(damage.values()).setDamageUnlisted(unlisted).addAllVerifications(verifications.states())
-                .setScheduledSinceSec(scheduledSinceSeconds).setDamageInherited(inherited).build();
+        return damage.addTo(pass.status()).addAllVerifications(verifications.states()).setScheduledSinceSec(scheduledSinceSeconds)
+                .setBlockCheck(checker.state()).setRereadsChangedFiles(rereadsChangedFiles).build();
+    }
+
+    public UncheckedBlocks uncheckedBlocks() {
+        return checker.unchecked();
+    }
+
+    /// @param isChosen       this node checks the blocks that files have received unread
+    /// @param hasOlderWriter see [ScrubSchedule#hasOlderWriter]
+    public synchronized void checkBlocks(boolean isChosen, boolean hasOlderWriter) {
+        checker.isChosen = isChosen;
+        rereadsChangedFiles |= hasOlderWriter;
     }
 
     /// @param isGone tells the nodes whose findings this one takes over; empty while that is another node's job
@@ -205,19 +227,28 @@ public final class Scrubber implements AutoCloseable {
         long places = findings.getOtherPlaces();
         for (var block : findings.getBlocksList()) {
             try {
-                examined(new Suspect(block.getIno(), block.getOffset()), repair.examine(block.getIno(), block.getOffset()));
+                adopted(block, repair.examine(block.getIno(), block.getOffset()));
             } catch (Errno.Failure _) {
                 mount.requireWorking();
                 places++;
             }
         }
-        if (places > 0) {
+        if (places > 0 || findings.getUnlistedBlocksCount() > 0) {
             start(0, true);
             synchronized (this) {
-                inherited += places;
+                damage.inherit(places, KnownDamage.unlisted(findings));
             }
         }
         save();
+    }
+
+    /// The block may have gone to another file while no node had it listed.
+    private synchronized void adopted(ScrubFindings.Block block, List<Damage> left) {
+        if (block.hasBlock()) {
+            damage.add(Damage.newBuilder().setIno(block.getIno()).setOffset(block.getOffset()).setBlock(block.getBlock())
+                    .setWhat("another node has found block %d bad".formatted(block.getBlock())).build());
+        }
+        examined(new FileBlock(block.getIno(), block.getOffset()), left);
     }
 
     /// Whether the scrub has finished and has skipped nothing.
@@ -237,16 +268,15 @@ public final class Scrubber implements AutoCloseable {
     }
 
     private synchronized void suspect(BadBlock block) {
-        if (suspects.size() + suspectRuns.size() >= LISTED_MAX) return;
+        if (suspects.size() + suspectRuns.size() >= DamageList.LISTED_MAX) return;
         switch (block) {
             case BadBlock.OfRun run -> suspectRuns.add(run);
             case BadBlock.OfFile(long ino, long offset, var what) -> {
                 // A snapshot's bad block stays bad after a repair, so each read reports it again. Such a report is a duplicate if
                 // it has the same description, which includes the block's address. A repaired live block is a new suspect.
-                boolean isKnown = damage.values().stream().filter(one -> one.getKind() == Damage.Kind.DATA_BLOCK)
-                        .filter(one -> one.getIno() == ino && one.getOffset() == offset)
-                        .anyMatch(one -> one.getSnapshot() == 0 ? !isRepaired(one) : one.getWhat().equals(what));
-                if (!isKnown) suspects.add(new Suspect(ino, offset));
+                boolean isKnown = damage.owned(one -> DamageList.isBadBlock(one) && FileBlock.of(one).equals(new FileBlock(ino, offset)))
+                        .stream().anyMatch(one -> one.getSnapshot() == 0 || one.getWhat().equals(what));
+                if (!isKnown) suspects.add(new FileBlock(ino, offset));
             }
         }
         repairer.wake();
@@ -271,10 +301,6 @@ public final class Scrubber implements AutoCloseable {
         return report.getDamageUnlisted() + report.getDamageList().stream().filter(one -> !isRepaired(one)).count();
     }
 
-    private static boolean isRepaired(Damage damage) {
-        return !damage.getRepairedFrom().isEmpty();
-    }
-
     public static String describe(Damage damage) {
         var file = damage.hasPathBase64() ? FileNames.text(damage.getPathBase64().toByteArray()) : damage.getPath();
         if (file.isEmpty()) {
@@ -295,6 +321,8 @@ public final class Scrubber implements AutoCloseable {
             passes.addAll(pass.cancel());
             passes.addAll(verifications.cancel());
         }
+        passes.addAll(checker.close());
+        checking.close();
         tender.close();
         repairer.close();
         mount.close();
@@ -326,11 +354,16 @@ public final class Scrubber implements AutoCloseable {
                 reviewChangedFiles();
             }
             examineSuspects();
+            searchOwners();
             for (var run = nextSuspectRun(); run != null; run = nextSuspectRun()) newInspection().inspectInSnapshots(run);
         } finally {
             endReview();
         }
         handover.step();
+    }
+
+    private void tendCheck() {
+        if (!checker.step()) checking.sleepAfterStep(TEND_IDLE_EVERY);
     }
 
     private synchronized void endReview() {
@@ -365,7 +398,7 @@ public final class Scrubber implements AutoCloseable {
         var before = status();
         verifications.tend(devices, unrepaired(before) > 0);
         if (!reviewing) pass.tend(devices, client.status().space());
-        if (inherited > 0 && isComplete(pass.status())) inherited = 0;
+        if (isComplete(pass.status())) damage.completeScrub();
         return pass.status().getState() != before.getState()
                 || !versions(verifications.states()).equals(versions(before.getVerificationsList()));
     }
@@ -374,10 +407,20 @@ public final class Scrubber implements AutoCloseable {
         return verifications.stream().map(DiskScrub::getVerifyVersion).toList();
     }
 
-    private synchronized void retryRepairs() {
-        for (var one : damage.values()) {
-            if (one.getKind() == Damage.Kind.DATA_BLOCK && !isRepaired(one)) suspects.add(Suspect.of(one));
-        }
+    private void retryRepairs() {
+        reexamine(one -> DamageList.isBadBlock(one) && !isRepaired(one));
+    }
+
+    private synchronized void reexamine(Predicate<Damage> which) {
+        owned(which).forEach(one -> suspects.add(FileBlock.of(one)));
+    }
+
+    private synchronized List<Damage> owned(Predicate<Damage> which) {
+        return damage.owned(which);
+    }
+
+    private List<Damage> servedByTiers(long block) {
+        return owned(one -> DamageList.isServedByTier(one) && one.hasBlock() && one.getBlock() == block);
     }
 
     private synchronized BadBlock.OfRun nextSuspectRun() {
@@ -385,29 +428,65 @@ public final class Scrubber implements AutoCloseable {
     }
 
     private void examineSuspects() {
-        List<Suspect> blocks;
+        List<FileBlock> blocks;
         synchronized (this) {
             blocks = new ArrayList<>(suspects);
             suspects.clear();
         }
+        examine(blocks);
+    }
+
+    private void examine(List<FileBlock> blocks) {
         if (blocks.isEmpty()) return;
         repair.forgetCopies();
-        for (var block : blocks) examined(block, repair.examine(block.ino, block.offset));
+        for (var block : blocks) examined(block, repair.examine(block.ino(), block.offset()));
         repair.forgetCopies();
         save();
     }
 
     /// One step for those who ask: the condition does not end between a deleted file and the snapshots that still have its block.
-    private synchronized void examined(Suspect block, List<Damage> left) {
-        var places = left.stream().map(Place::of).toList();
-        damage.values().removeIf(one -> one.getKind() == Damage.Kind.DATA_BLOCK && !isRepaired(one) && Suspect.of(one).equals(block)
-                && !places.contains(Place.of(one)));
+    private synchronized void examined(FileBlock block, List<Damage> left) {
         left.forEach(this::found);
+        damage.examined(block.ino(), block.offset(), left);
+    }
+
+    /// Lists all owners of the blocks that the list wants.
+    private void searchOwners() {
+        if (search == null) {
+            synchronized (this) {
+                wanted = damage.takeWanted();
+            }
+            if (wanted.blocks().isEmpty()) return;
+            search = new OwnerSearch(mount, wanted.blocks());
+            // The search waits for all mounts to commit, and restores have to know of the damage before.
+            handover.step();
+        }
+        for (long endNanos = System.nanoTime() + SEARCH_SLICE.toNanos(); search.step(); ) {
+            if (System.nanoTime() - endNanos > 0) {
+                repairer.wake();
+                return;
+            }
+        }
+        var listed = owned(DamageList::isBadBlock).stream().map(FileBlock::of).collect(Collectors.toSet());
+        examine(search.found.stream().filter(owner -> !listed.contains(owner)).toList());
+        // An owner in a snapshot may have led to a tier's copy.
+        examine(owned(one -> one.getSnapshot() == 0 && DamageList.isBadBlock(one) && wanted.blocks().contains(one.getBlock(), 1)
+                && servedByTiers(one.getBlock()).stream().anyMatch(other -> other.getIno() != one.getIno()))
+                .stream().map(FileBlock::of).toList());
+        search = null;
+        synchronized (this) {
+            damage.searched(wanted);
+            // Snapshots share a block that has been repaired in its place.
+            reexamine(one -> one.getSnapshot() != 0 && DamageList.isBadBlock(one) && wanted.blocks().contains(one.getBlock(), 1)
+                    && !owned(other -> !DamageList.isBadBlock(other) && other.hasBlock() && other.getBlock() == one.getBlock()).isEmpty());
+        }
+        save();
+        repairer.wake();
     }
 
     /// Deleting or overwriting a damaged file ends its entry, and so does deleting a snapshot. A new snapshot has the live file's damage.
     private void reviewChangedFiles() {
-        var listed = status().getDamageList();
+        var listed = owned(_ -> true);
         if (listed.isEmpty()) return;
         var snapshots = mount.snapshotNrs();
         if (!snapshots.isEmpty() && snapshots.getLast() > examinedSnapshot) {
@@ -418,10 +497,25 @@ public final class Scrubber implements AutoCloseable {
             if (one.getSnapshot() != 0 ? snapshots.contains(one.getSnapshot()) : !hasChanged(one)) continue;
             synchronized (this) {
                 // A snapshot that is newer than the list above may have the block.
-                if (one.getKind() == Damage.Kind.DATA_BLOCK && !isRepaired(one)) suspects.add(Suspect.of(one));
-                else damage.remove(Place.of(one));
+                if (one.getKind() == Damage.Kind.DATA_BLOCK && !isRepaired(one)) suspects.add(FileBlock.of(one));
+                else damage.disown(one);
             }
         }
+        reviewStrayBlocks();
+    }
+
+    /// A live file may have got a block that is listed only for snapshots: by move-blocks, or by a restore that knew nothing of it.
+    private void reviewStrayBlocks() {
+        var bad = owned(one -> DamageList.isBadBlock(one) && one.hasBlock());
+        var blocks = new ExtentSet();
+        bad.forEach(one -> blocks.include(new Extent(one.getBlock(), 1)));
+        bad.stream().filter(one -> one.getSnapshot() == 0).forEach(one -> blocks.exclude(new Extent(one.getBlock(), 1)));
+        mount.keptAmong(blocks.toList()).forEach(blocks::exclude);
+        var stray = bad.stream().filter(one -> blocks.contains(one.getBlock(), 1)).toList();
+        synchronized (this) {
+            stray.stream().filter(one -> !strayBlocks.contains(one.getBlock())).forEach(damage::want);
+        }
+        strayBlocks = stray.stream().map(Damage::getBlock).collect(Collectors.toSet());
     }
 
     private boolean hasChanged(Damage live) {
@@ -434,25 +528,15 @@ public final class Scrubber implements AutoCloseable {
     }
 
     private synchronized void found(Damage one) {
-        var place = Place.of(one);
-        var known = damage.get(place);
-        boolean isNew = known == null || isRepaired(known) != isRepaired(one);
+        boolean isNew = damage.add(one);
         if (isRepaired(one) && one.getSnapshot() == 0) {
             repaired.increment();
             log.warn("{}", describe(one));
         } else if (isNew) {
             log.atLevel(isRepaired(one) ? Level.WARN : Level.ERROR).log("{}", describe(one));
         }
-        if (known == null && !isRepaired(one) && !hasRoomFor(one)) damage.values().removeIf(Scrubber::isRepaired);
-        if (known != null || hasRoomFor(one)) damage.put(place, one);
-        else if (!isRepaired(one)) unlisted++;
-    }
-
-    /// Many snapshots of one damaged file do not crowd out the live files, and every damaged snapshot is named.
-    private boolean hasRoomFor(Damage one) {
-        boolean live = one.getSnapshot() == 0;
-        return damage.values().stream().filter(other -> (other.getSnapshot() == 0) == live).count() < LISTED_MAX
-                || damage.values().stream().noneMatch(other -> other.getSnapshot() == one.getSnapshot());
+        // Restores on other machines go by the record that the repairer writes.
+        if (isNew) repairer.wake();
     }
 
     // ---- the saved state

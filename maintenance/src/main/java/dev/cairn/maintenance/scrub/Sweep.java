@@ -52,7 +52,7 @@ final class Sweep {
         }
         var result = Swept.newBuilder();
         switch (phase()) {
-            case COLLECTING -> window.collect(heapBytesMax, bytesMax * WINDOW_STEPS, untilNanos);
+            case COLLECTING -> window.collect(heapBytesMax, bytesMax * WINDOW_STEPS, untilNanos, order.getRereadsChangedFiles());
             case READING -> reader.read(result, order.getSkips(), new WindowReader.Limits(bytesMax, heapBytesMax, untilNanos));
             case REPORTING_SOUND_FILES -> {
                 while (!window.files.isEmpty() && result.getSoundCount() < FILES_PER_STEP) {

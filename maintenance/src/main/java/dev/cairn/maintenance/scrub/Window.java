@@ -7,6 +7,7 @@ import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.Mapping;
+import dev.cairn.filesystem.UncheckedNote;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.DiskScrub;
@@ -29,6 +30,9 @@ import java.util.stream.Stream;
 
 /// The next part of what one device has, with all that is needed to check it. It is collected from committed items and without locks:
 /// first the runs, then the files, and then the same for each snapshot, from the newest on, less what the one before has.
+///
+/// Blocks may move meanwhile to a file that the pass has left behind, or that is younger than the pass. So a **last round** goes through
+/// the live volume and the recent snapshots again, and reads only what files have received since the pass began ([UncheckedNote]).
 final class Window {
     static final int PIECE_BYTES_MAX = 1 << 20;
     private static final int BLOCK = Sizes.BLOCK_BYTES;
@@ -92,6 +96,9 @@ final class Window {
     private long skippedInos;
     private boolean full;
     private boolean last;
+    private boolean rereadsChangedFiles;
+    /// The present file's blocks from this one on are not part of the pass.
+    private long endBlock = Long.MAX_VALUE;
 
     /// @param before null, or the window that has ended at this place, perhaps within a file
     Window(ScrubView live, DiskScrub disk, ScrubProgress from, Window before) {
@@ -105,6 +112,7 @@ final class Window {
         if (before != null) {
             inode = before.inode;
             file = before.file;
+            endBlock = before.endBlock;
         }
         if (before == null || before.snapshotNr != snapshotNr) {
             // It also brings what other mounts have changed.
@@ -124,7 +132,10 @@ final class Window {
     }
 
     /// Collects until the window is full, or until that instant of [ScrubView#nowNanos].
-    void collect(long heapBytesMax, long shareBytesMax, long untilNanos) {
+    ///
+    /// @param rereads the last round cannot rely on the files' notes
+    void collect(long heapBytesMax, long shareBytesMax, long untilNanos, boolean rereads) {
+        rereadsChangedFiles = rereads;
         if (view == null || (end.getIno() != 0 && !hasData())) {
             nextSnapshot();
         } else {
@@ -197,6 +208,8 @@ final class Window {
     private void addNext() {
         if (end.getIno() == 0) {
             addRunBlock();
+        } else if (inode == null && isLastRound() && !end.getRereadsChangedFiles()) {
+            findNotedFile();
         } else if (inode == null) {
             findFile();
         } else {
@@ -206,14 +219,22 @@ final class Window {
 
     /// A snapshot that is younger than the pass counts too: it may have the blocks of a file that was deleted ahead of the pass.
     private void nextSnapshot() {
-        int next = live.snapshotNrs().stream().filter(nr -> snapshotNr == 0 || nr < snapshotNr).max(Integer::compare).orElse(0);
+        int next = (isLastRound() ? live.snapshotNrsAfter(end.getReceivedAfterSeq()) : live.snapshotNrs()).stream()
+                .filter(nr -> snapshotNr == 0 || nr < snapshotNr).max(Integer::compare).orElse(0);
         full = true;
-        last = next == 0;
+        last = next == 0 && isLastRound();
         inode = null;
+        if (next == 0 && !last) {
+            end.setReceivedAfterSeq(end.getHorizon()).setRereadsChangedFiles(rereadsChangedFiles);
+        }
         if (!last) {
             end.setNewerSnapshot(snapshotNr).setSnapshot(next).setLastSnapshot(Math.max(next, end.getLastSnapshot()))
-                    .setLastRun(Long.MAX_VALUE).clearRun().clearRunBlock().clearIno().clearOffset();
+                    .setLastRun(Long.MAX_VALUE).clearRun().clearRunBlock().setIno(isLastRound() ? Inode.ROOT_INO : 0).clearOffset();
         }
+    }
+
+    private boolean isLastRound() {
+        return end.hasReceivedAfterSeq();
     }
 
     private void addRunBlock() {
@@ -260,6 +281,22 @@ final class Window {
         }
         inode = next == null ? null : Scrubbing.nextInode(items, end.getIno(), ino -> skipped(ino, "their metadata is lost"));
         skippedInos = 0;
+        endBlock = Long.MAX_VALUE;
+        enterFile(inode != null && (isLastRound() ? inode.dataSeq > end.getReceivedAfterSeq() : inode.createdSeq <= end.getHorizon()));
+    }
+
+    private void findNotedFile() {
+        var noted = UncheckedNote.list(items, end.getIno(), 1).firstEntry();
+        inode = noted == null ? null : Scrubbing.nextInode(items, noted.getKey(), _ -> {});
+        skippedInos = 0;
+        enterFile(noted != null && noted.getValue().seq() > end.getReceivedAfterSeq());
+        if (inode != null) {
+            end.setOffset(Math.max(end.getOffset(), Math.min(noted.getValue().first(), inode.size / BLOCK) * BLOCK));
+            endBlock = noted.getValue().end();
+        }
+    }
+
+    private void enterFile(boolean isWanted) {
         if (inode == null) {
             full = true;
             // A snapshot that is made while these pieces are read may keep a suspect that the live file has replaced by its inspection.
@@ -271,8 +308,8 @@ final class Window {
         if (inode.ino != end.getIno()) {
             end.setIno(inode.ino).clearOffset();
         }
-        file = new SweptFile(inode, end.getOffset() == 0);
-        if (inode.onlineBlocks == 0 || inode.deleted() || inode.createdSeq > end.getHorizon()) {
+        file = new SweptFile(inode, end.getOffset() == 0 && !isLastRound());
+        if (inode.onlineBlocks == 0 || inode.deleted() || !isWanted) {
             leaveFile();
         }
     }
@@ -285,7 +322,7 @@ final class Window {
     /// The pass keeps the inode as it found it, so it does not follow a file that grows.
     private void addFileBlocks() {
         var extent = Scrubbing.nextOnline(items, inode, end.getOffset());
-        if (extent == null) {
+        if (extent == null || extent.first() >= endBlock) {
             leaveFile();
             return;
         }
@@ -317,7 +354,7 @@ final class Window {
     }
 
     private boolean isOfLiveScrub() {
-        return snapshotNr == 0 && disk.getVerifyVersion() == 0;
+        return snapshotNr == 0 && disk.getVerifyVersion() == 0 && !isLastRound();
     }
 
     private Copy drawn(Stream<Copy> copies) {

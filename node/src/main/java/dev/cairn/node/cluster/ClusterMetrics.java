@@ -43,6 +43,8 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
         }
         gauges.add("cairn_last_scrub_timestamp_seconds", "When any node last finished a scrub; 0: never", Labels.EMPTY,
                 (double) report.getLastScrub().getFinishedSec());
+        gauges.add("cairn_unchecked_bytes", "Data that files have received unread, and that is still to be checked", Labels.EMPTY,
+                (double) (report.getUncheckedBlocks().getBytes() - report.getUncheckedBlocks().getDoneBytes()));
         if (report.getServerAnswers()) {
             addSnapshotsAndTiers(gauges, report);
         }

@@ -14,6 +14,7 @@ import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.TierSummary;
+import dev.cairn.proto.UncheckedBlocks;
 import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.quorum.state.SlotId;
 import dev.cairn.text.Ages;
@@ -51,6 +52,8 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         server.map(ServerAnswer::seen).filter(MountsSeen::hasSnapshots).map(MountsSeen::getSnapshots).ifPresent(report::setSnapshots);
         summary(self).filter(NodeSummary::hasLastScrub).map(NodeSummary::getLastScrub).ifPresent(report::setLastScrub);
         current().filter(NodeSummary::hasScrub).map(NodeSummary::getScrub).forEach(report::addScrubs);
+        current().map(NodeSummary::getUncheckedBlocks).filter(blocks -> blocks.getBytes() > 0)
+                .max(Comparator.comparingLong(UncheckedBlocks::getFiles)).ifPresent(report::setUncheckedBlocks);
         addTiers(report);
         SharedAddressView.of(summaries).ifPresent(report::setSharedAddress);
         report.addAllClients(seen().getClientsList());

@@ -67,6 +67,10 @@ final class AutomaticScrubs {
         var lately = summaries.all().stream().filter(node -> node.getAgeMillis() < GONE_AFTER.toMillis()).toList();
         scrubber.inheritFrom(copies.filter(_ -> System.nanoTime() - startedNanos > HEARD_WITHIN.toNanos())
                 .flatMap(report -> ScrubSchedule.goneNodes(summaries.nodeId(), lately, report)));
+        // A client that has just started has not heard of the machines with disks yet.
+        scrubber.checkBlocks(ScrubSchedule.checker(nodes).filter(first -> first.getNode().equals(summaries.nodeId())
+                && (!ScrubSchedule.isClient(first) || System.nanoTime() - startedNanos > HEARD_WITHIN.toNanos())).isPresent(),
+                ScrubSchedule.hasOlderWriter(nodes));
         copies.ifPresent(report -> {
             scrubber.follow(report);
             scrubIfRebuilt(report, scrubber);

@@ -392,6 +392,9 @@ public final class ClusterWatch implements AutoCloseable {
             if (scrub.getState() != ScrubReport.State.NEVER_RUN && !Scrubber.isComplete(scrub)) {
                 summary.setScrub(LastScrub.summary(summaries.nodeId(), scrub));
             }
+            if (!volume.devices().isReader()) {
+                summary.setUncheckedBlocks(mount.scrubber.uncheckedBlocks());
+            }
             tiers.tiers().filter(_ -> knowsTiers()).ifPresent(summary::setTiers);
         });
         summaries.all().forEach(other -> lastScrub.consider(other.getLastScrub(), nowSeconds));

@@ -262,7 +262,12 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         mount.scrubber.trouble().ifPresent(what -> found.add(new Condition(Name.DATA_DAMAGED, what).about(damagedFiles(scrub))));
         if (scrub.getDamageInherited() > 0) {
             found.add(new Condition(Name.DAMAGE_UNLISTED,
-                    "damaged places that only a lost state directory had listed: " + scrub.getDamageInherited()));
+                    "damaged places that only a lost state directory or an earlier scrub knew: " + scrub.getDamageInherited()));
+        }
+        var unchecked = mount.scrubber.uncheckedBlocks();
+        if (unchecked.getStalled()) {
+            found.add(new Condition(Name.UNCHECKED_BLOCKS,
+                    "the check of restored or moved blocks has stalled; files that wait for it: " + unchecked.getFiles()));
         }
     }
 

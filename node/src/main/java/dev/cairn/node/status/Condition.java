@@ -175,9 +175,12 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         /// The volume is 90% full, or will be full within 14 days at the recent rate.
         NEARLY_FULL(Severity.WARNING, "raise the limit with 'cairn copies --warn-full 95 DIR', or make room: "
                 + "delete something, add a disk with 'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
-        /// A lost state directory had the list of some damage, and no scrub has read the volume since.
+        /// Some damage is known only by its count, and no scrub has read the volume since.
         DAMAGE_UNLISTED(Severity.WARNING, "wait for the scrub that has begun, which lists the damage again; "
                 + "'cairn scrub status DIR' shows how far it is"),
+        /// The check of blocks that a restore or `move-blocks` has not read has made no progress for ten minutes.
+        UNCHECKED_BLOCKS(Severity.WARNING, "bring back devices that are out, and keep the snapshot from which you have restored; "
+                + "the check goes on by itself, and the node's log has its errors"),
         /// A node that has the option `notify`, but neither a slot nor disks, has died or is cut off.
         NODE_SILENT(Severity.WARNING, "start that node, or repair its network; if its machine is gone for good, "
                 + "'cairn acknowledge --state STATE' ends this warning"),

@@ -81,7 +81,9 @@ public final class LocalVolume {
         summaries = node.summaries;
         var service = new NodeService(() -> new NodeService.Description(devices.label(), server), node.neighbours, devices::fence, summaries, events);
         services.put(NodeService.NUMBER, service);
-        services.put(Sweeps.SERVICE, Sweeps.service(() -> mounted().map(mounted -> mounted.scrubber)));
+        for (int number : new int[] {Sweeps.SERVICE, Sweeps.CHECK_SERVICE}) {
+            services.put(number, Sweeps.service(number, () -> mounted().map(mounted -> mounted.scrubber)));
+        }
         door = devices.listen(server, new LinkSettings(secrets.fsid, secrets.keyring, services)).map(node::opened);
         presence = presence(service);
         followSlots();

@@ -24,6 +24,7 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
 
@@ -53,6 +54,7 @@ public final class MountChunks {
     private final NavigableMap<Copy, ExtentSet> damaged = new TreeMap<>();
     private final NavigableMap<Copy, ExtentSet> badSectors = new TreeMap<>();
     private final Set<BadBlock> badBlocks = new LinkedHashSet<>();
+    private final AtomicLong uncheckedBytes = new AtomicLong();
     /// At least the blocks that this mount has ever written.
     private final Map<Role, ExtentSet> written = Map.of(Role.METADATA, new ExtentSet(), Role.DATA, new ExtentSet());
     /// The devices with more damage than `damaged` could take.
@@ -140,6 +142,11 @@ public final class MountChunks {
         var taken = List.copyOf(badBlocks);
         badBlocks.clear();
         return taken;
+    }
+
+    /// Counts what this mount's restores have taken back unread, so that its status need not wait for the node that checks it.
+    public AtomicLong uncheckedBytes() {
+        return uncheckedBytes;
     }
 
     /// The medium cannot read the sectors in which this fragment has these blocks. Only a write of a whole sector mends one.

@@ -485,7 +485,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
                 });
         say("restored", counts("created %d, replaced %d, updated %d, deleted %d%s; copied %s", "moved") + takenBack(", took back "));
         if (result.getTakenBackBytes() > 0) {
-            say("unread", "nothing has read those blocks: 'cairn scrub start %s' checks them".formatted(Advice.quote(path.root())));
+            say("unread", "Cairn now checks those blocks, and 'cairn status %s' shows how far it is".formatted(Advice.quote(path.root())));
         }
         if (lackingRights > 1) {
             progress().warn((lackingRights - 1) + " more files had or have another owner or project");

@@ -313,14 +313,23 @@ final class StatusText {
 
     private void addScrubs() {
         var last = cluster.getLastScrub();
+        boolean healed = ScrubCommand.unhealed(new NodeStatus(status)).isEmpty();
         add("scrub", !cluster.hasLastScrub() ? "none is known to have finished"
                 : "finished %s on %s".formatted(ago(last.getFinishedSec()), last.getNode()) + (!last.hasDamaged() ? ""
-                : ": %s, %s, %s".formatted(count(last.getFiles(), "file"), Bytes.human(last.getDoneBytes()),
-                        last.getDamaged() > 0 ? count(last.getDamaged(), "damaged place")
-                        : ScrubCommand.unhealed(new NodeStatus(status)).isEmpty() ? "no damage" : "bad blocks are not rewritten yet")));
+                : ": %s, %s%s".formatted(count(last.getFiles(), "file"), Bytes.human(last.getDoneBytes()),
+                        last.getDamaged() > 0 ? ", " + count(last.getDamaged(), "damaged place") : healed ? ", no damage" : "")));
+        if (!healed) {
+            add("repair", "a disk has had bad blocks, which are not rewritten yet");
+        }
         for (var scrub : cluster.getScrubsList()) {
             add("scrub", "%s on %s, at %s of %s"
                     .formatted(scrub.getState(), scrub.getNode(), Bytes.human(scrub.getDoneBytes()), Bytes.human(scrub.getTotalBytes())));
+        }
+        if (cluster.hasUncheckedBlocks()) {
+            var blocks = cluster.getUncheckedBlocks();
+            add("unchecked", Bytes.human(blocks.getBytes()) + " of restored or moved blocks" + (blocks.getNode().isEmpty()
+                    ? "; their check is about to begin" : " in %s; %s has checked %s"
+                    .formatted(count(blocks.getFiles(), "file"), blocks.getNode(), Bytes.human(blocks.getDoneBytes()))));
         }
     }
 

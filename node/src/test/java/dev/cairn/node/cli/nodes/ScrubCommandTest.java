@@ -37,7 +37,7 @@ class ScrubCommandTest {
         var report = status(new Condition(Condition.Name.REPAIR_STALLED, "repair fails")).report().toBuilder();
         report.getClusterBuilder().getLastScrubBuilder().setDamaged(0);
         assertThat(String.join("\n", StatusText.of(report.build(), 0, Instant.EPOCH))).contains("not rewritten")
-                .doesNotContain("no damage");
+                .doesNotContain("no damage").doesNotContainPattern("scrub .*not rewritten");
         assertThat(String.join("\n", StatusText.of(report.clearConditions().build(), 0, Instant.EPOCH))).contains("no damage");
     }
 
