@@ -69,7 +69,11 @@ class RestoredDamageTest extends OnTwoMounts {
     /// This server has no ticks, so `b` hears of commits only when it needs a lock.
     private Scrubber open() {
         shell("ls -lR ../b");
-        return Scrubber.open(mounts.b.client, () -> false, directory.resolve("scrub.json"), new SimpleMeterRegistry(), "b",
+        return open(mounts.b, "b");
+    }
+
+    private Scrubber open(TwoMounts.Side side, String node) {
+        return Scrubber.open(side.client, () -> false, directory.resolve(node + ".json"), new SimpleMeterRegistry(), node,
                 _ -> new CompletableFuture<>());
     }
 
@@ -112,7 +116,7 @@ class RestoredDamageTest extends OnTwoMounts {
         assertRestoreRefuses();
 
         var ofOlderNode = ScrubFindings.newBuilder().addBlocks(ScrubFindings.Block.newBuilder().setOffset(BAD_OFFSET)
-                .setIno(Json.read(Files.readString(directory.resolve("scrub.json")), ScrubReport.newBuilder()).getDamage(0).getIno()));
+                .setIno(Json.read(Files.readString(directory.resolve("b.json")), ScrubReport.newBuilder()).getDamage(0).getIno()));
         record(ofOlderNode);
         assertRestoreRefuses();
         ofOlderNode.setOtherPlaces(1).getBlocksBuilder(0).setIno(1);
@@ -161,12 +165,14 @@ class RestoredDamageTest extends OnTwoMounts {
         assertThat(run("snapshot restore --no-snapshot monday dir").orFail().out()).contains("took back 1M");
         var times = shell("mv dir/file moved; stat -c '%y %z' moved");
         var stamps = run("stat moved").orFail().out().lines().filter(line -> line.matches(".*(seq|version).*")).toList();
-        try (var scrubber = open()) {
+        try (var scrubber = open(); var ofRestorer = open(mounts.a, "a")) {
+            assertThat(ofRestorer.uncheckedBlocks().getBytes()).isEqualTo(1 << 20);
             scrubber.checkBlocks(true, false);
             Scratch.eventually(() -> assertThat(scrubber.status().getDamageList()).map(Scrubber::describe).singleElement().asString()
                     .contains("moved at offset " + BAD_OFFSET, "repaired from tier cold"));
             Scratch.eventually(() -> assertThat(run("list-hidden-xattrs moved").out()).doesNotContain("unchecked"));
             assertThat(scrubber.uncheckedBlocks().getBytes()).isZero();
+            Scratch.eventually(() -> assertThat(ofRestorer.uncheckedBlocks().getBytes()).isZero());
         }
         assertThat(shell("cmp ../original moved; stat -c '%y %z' moved")).isEqualTo(times);
         assertThat(run("stat moved").out()).contains(stamps);

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.ScrubReport;
+import dev.cairn.proto.UncheckedBlocks;
 import dev.cairn.util.RateLimit;
 import java.util.List;
 import java.util.stream.Stream;
@@ -82,5 +83,16 @@ class ScrubScheduleTest {
         var limit = new RateLimit(0);
         assertThat(limit.charge(1000, 1000, 0, 0)).isEqualTo(1000 * MILLI);
         assertThat(limit.charge(1000, 1000, 0, 0)).isEqualTo(2000 * MILLI);
+    }
+
+    @Test
+    void blocks_are_checked_by_a_client_only_if_no_machine_with_disks_can() {
+        var older = NodeSummary.newBuilder().setNode("a").setSlot(0).setIdle(true).build();
+        var client = NodeSummary.newBuilder().setNode("b").setIdle(true).setUncheckedBlocks(UncheckedBlocks.getDefaultInstance()).build();
+        var machine = client.toBuilder().setNode("c").setSlot(1).build();
+        assertThat(ScrubSchedule.checker(List.of(older, client, machine))).hasValue(machine);
+        assertThat(ScrubSchedule.checker(List.of(older, client))).hasValue(client);
+        assertThat(ScrubSchedule.hasOlderWriter(List.of(older, client))).isTrue();
+        assertThat(ScrubSchedule.hasOlderWriter(List.of(client, machine))).isFalse();
     }
 }

@@ -42,6 +42,15 @@ class ScrubCommandTest {
     }
 
     @Test
+    void statusNamesUncheckedBlocksBeforeAndDuringTheirCheck() {
+        var report = status().report().toBuilder();
+        report.getClusterBuilder().getUncheckedBlocksBuilder().setBytes(4 << 20);
+        assertThat(String.join("\n", StatusText.of(report.build(), 0, Instant.EPOCH))).containsPattern("unchecked +4M .*about to begin");
+        report.getClusterBuilder().getUncheckedBlocksBuilder().setNode("alpha").setFiles(2).setDoneBytes(1 << 20);
+        assertThat(String.join("\n", StatusText.of(report.build(), 0, Instant.EPOCH))).contains("in 2 files; alpha has checked 1M");
+    }
+
+    @Test
     void aRewriteThatIsUnderWayIsNoFailure() {
         assertThat(ScrubCommand.unhealed(status())).isEmpty();
     }
