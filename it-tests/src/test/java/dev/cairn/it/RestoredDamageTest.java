@@ -34,6 +34,10 @@ class RestoredDamageTest extends OnTwoMounts {
     @BeforeEach
     void write() throws IOException {
         shell("mkdir dir; head -c 1M /dev/urandom >../original; touch early; cp ../original dir/file; sync dir/file");
+        locateBlock();
+    }
+
+    private void locateBlock() throws IOException {
         var map = AdminRequest.newBuilder().setMapExtents(MapExtents.newBuilder().setFirstBlock(BAD_BLOCK)).build();
         var extent = AdminIoctl.call(a.resolve("dir/file"), map).getMapExtents().getRows(0);
         address = extent.getPhysical() + BAD_BLOCK - extent.getLogical();
@@ -191,6 +195,17 @@ class RestoredDamageTest extends OnTwoMounts {
             scrubber.checkBlocks(true, false);
             Scratch.eventually(() -> assertThat(damaged(scrubber)).containsExactly(".snapshots/tuesday/dir/file"));
         }
+    }
+
+    @Test
+    void a_restore_replaces_a_damaged_copy_that_an_earlier_restore_has_made() throws IOException {
+        leaveToSnapshot();
+        shell("cp -p .snapshots/monday/dir/file dir/file; sync dir/file");
+        locateBlock();
+        rot();
+
+        assertThat(cairn(b, "snapshot", "restore", "monday", "dir").orFail().out()).contains("replaced 1");
+        shell("cmp ../original ../b/dir/file");
     }
 
     @Test

@@ -130,12 +130,21 @@ final class FileContents {
                 // The extents of a small file would take longer to ask for than its bytes.
                 long holeEnd = stretch.isShared() || size <= COMPARED_BYTES ? at : commonHoleEnd(savedExtents, liveExtents, at);
                 long end = stretch.isShared() ? stretch.end() : holeEnd > at ? holeEnd : Math.min(stretch.end(), at + COMPARED_BYTES);
-                if (!stretch.isShared() && holeEnd == at && !Arrays.equals(read(one, at, end), read(other, at, end))) {
+                if (!stretch.isShared() && holeEnd == at && !hasBytes(other, at, read(one, at, end))) {
                     return false;
                 }
                 at = end;
             }
             return other.length() == size;
+        }
+    }
+
+    /// A live file that cannot be read counts as different, so the restore replaces it.
+    private static boolean hasBytes(RandomAccessFile live, long offset, byte[] saved) {
+        try {
+            return Arrays.equals(saved, read(live, offset, offset + saved.length));
+        } catch (IOException _) {
+            return false;
         }
     }
 

@@ -69,9 +69,9 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
 
     static final String UPGRADE_HELP = "Raise the volume to format 6 first, so that the restore needs no room for a second copy. "
             + "Cairn before 0.9 cannot use the volume afterwards.";
-    /// An inode, its name, an extent and their index items take about half of this, and checksums 0.11 % of the contents. Until runs
-    /// are merged, they can take twice as much.
-    private static final long METADATA_BYTES_PER_FILE = 1200;
+    /// An inode, its name, an extent, the note of unchecked blocks and their index items take about half of this, and checksums 0.11 % of
+    /// the contents. Until runs are merged, they can take twice as much.
+    private static final long METADATA_BYTES_PER_FILE = 1500;
     private static final long DATA_BYTES_PER_METADATA_BYTE = 450;
     /// A mount frees deleted files in the background. One that gives no block for so long is probably open.
     private static final Poll FREEING = new Poll(Duration.ofSeconds(5), Duration.ofSeconds(1));
