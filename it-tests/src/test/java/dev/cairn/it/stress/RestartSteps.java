@@ -6,7 +6,8 @@ import java.util.Set;
 /// Restarts nodes with `cairn restart`. Unlike after a kill, all descriptors and the agent go on, and nothing may be lost.
 final class RestartSteps {
     /// These stop nodes, or give them orders, which a node does not take while it restarts.
-    private static final Set<String> NEED_NODES = Set.of("scrub", "damage", "status", "new-secret", "kill", "pause");
+    private static final Set<String> NEED_NODES = Set.of("scrub", "damage", "status", "new-secret", "kill", "pause",
+            "restore-expiry", "restore-rot");
 
     private RestartSteps() {}
 

@@ -50,6 +50,8 @@ final class Run implements AutoCloseable {
     SteppedAgent agent;
     /// While this is true, a call that needs blocks may get ENOSPC, and offline contents cannot come back.
     boolean full;
+    /// The volume has format 6. If this is true before [#begin], the volume gets that format there.
+    boolean takesBlocksBack;
     long usedBlocksWhenEmpty;
     SplittableRandom random;
 
@@ -63,6 +65,7 @@ final class Run implements AutoCloseable {
     void begin() throws IOException {
         nodes.makeVolume();
         CopySteps.makeWhole(this);
+        if (takesBlocksBack) nodes.cairn(0, "upgrade", "--format", 6, "--state", nodes.state(0).dir()).orFail();
         for (var directory : Model.DIRECTORIES) Files.createDirectories(tree(0).resolve(directory));
         Files.createDirectory(side(0));
         if (!(nodes instanceof ProductionSite)) startAgent();

@@ -67,17 +67,22 @@ final class ScrubSteps {
         assertThat(damage(scrub(run, node))).as("damage after the snapshot is deleted").isEmpty();
     }
 
-    private static ScrubReport scrub(Run run, int node) throws IOException {
+    static ScrubReport scrub(Run run, int node) throws IOException {
         var orders = run.nodes.orders(node);
         orders.scrub("stop");
         orders.scrub(START);
+        return awaitEnd(run, node);
+    }
+
+    static ScrubReport awaitEnd(Run run, int node) throws IOException {
+        var orders = run.nodes.orders(node);
         Run.await("the end of the scrub", () -> orders.scrub("status").getState() != ScrubReport.State.RUNNING);
         var report = orders.scrub("status");
         assertThat(report.getState()).as("state of the scrub: %s", report.getFailure()).isEqualTo(ScrubReport.State.FINISHED);
         return report;
     }
 
-    private static String damage(ScrubReport report) {
+    static String damage(ScrubReport report) {
         return String.join("\n", report.getDamageList().stream().map(Scrubber::describe).toList());
     }
 

@@ -101,6 +101,7 @@ final class SnapshotSteps {
         Files.writeString(file, "overwritten", StandardOpenOption.WRITE);
         assertThat(run.nodes.cairn(node, "snapshot", "restore", "--upgrade", "--no-snapshot", name, file).orFail().out())
                 .contains("took back");
+        run.takesBlocksBack = true;
         run.nodes.cairn(run.nodes.after(node), "snapshot", "release", name).orFail();
         ReadSteps.compareContents(run.side(run.nodes.after(node)).resolve(file.getFileName()), bytes);
         Files.writeString(file, "appended", StandardOpenOption.APPEND);

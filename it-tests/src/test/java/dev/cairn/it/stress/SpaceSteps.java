@@ -11,6 +11,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
@@ -43,6 +44,19 @@ final class SpaceSteps {
                 assertThat(SELF.fstat(file.fd()).size()).as("size after ENOSPC").isEqualTo(size);
             }
         }
+    }
+
+    /// About so much stays free, until [#makeRoom]. Only ENOSPC brings all shares back, and the first freed blocks refill the reserve.
+    static void fillAllBut(Run run, int node, long freeBytes) {
+        fill(run);
+        var filler = run.side(node).resolve("filler0").toString();
+        Run.awaiting("some free blocks").pollInterval(Duration.ofMillis(500)).until(() -> {
+            run.commit();
+            long missing = freeBytes - ok("statfs", SELF.freeBytes(filler));
+            if (missing > 0) ok("truncate", SELF.truncate(filler, SELF.stat(filler).size() - missing));
+            return missing <= 0;
+        });
+        run.note(SELF.freeBytes(filler) / BLOCK + " blocks free");
     }
 
     /// A step that needs blocks for certain begins with this.

@@ -44,6 +44,9 @@ final class Steps {
             new Kind("range-locks", 5, LockSteps::rangeLocks),
             new Kind("counter", 2, LockSteps::counter),
             new Kind("snapshot-restore", 3, SnapshotSteps::restore),
+            new Kind("restore-expiry", 1, RestoreSteps::besideSchedule),
+            new Kind("restore-full", 1, RestoreSteps::withoutRoom),
+            new Kind("restore-rot", 1, RotSteps::restore),
             new Kind("retain", 6, RetentionSteps::retain),
             new Kind("end-retention", 6, RetentionSteps::end),
             new Kind("snapshot", 8, SnapshotSteps::create),
@@ -94,16 +97,17 @@ final class Steps {
 
     private static final Set<String> NOT_ON_SITE = Set.of(
             // The light program would get errors.
-            "fill", "overwrite-full", "preallocate", "compact", "kill", "pause", "recover",
+            "fill", "overwrite-full", "preallocate", "compact", "kill", "pause", "recover", "restore-full", "restore-mirror",
             // These need the stepped agent, or must know every snapshot and every copy in a tier.
             "release", "agent-release", "verify-tier", "release-under-snapshot", "stage", "punch-offline", "waiting-readers", "status",
-            "damage", "restart-during",
+            "damage", "restart-during", "restore-expiry", "restore-rot",
             // These need much free space.
             "large-file", "copies", "add-or-remove-device");
 
-    /// A whole round has these only in the long form. A restart costs a node's start, and `take-back` ends the default format.
+    /// A whole round has these only in the long form. A restart or a mirror costs a node's start, and `take-back` ends the default format.
     private static final List<Kind> OPTIONAL = List.of(
             new Kind("take-back", 3, SnapshotSteps::takeBack),
+            new Kind("restore-mirror", 1, RestoreSteps::besideMirror),
             new Kind("restart", 1, RestartSteps::between),
             new Kind("restart-during", 4, RestartSteps::during));
 

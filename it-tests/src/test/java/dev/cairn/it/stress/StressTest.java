@@ -30,6 +30,7 @@ class StressTest {
     private static final Duration STEP_LIMIT = Duration.ofMinutes(5);
 
     private final Map<String, Long> millisByKind = new TreeMap<>();
+    private boolean beginsInFormat6 = Boolean.getBoolean("cairn.format6");
 
     @Test
     void one_mount() throws Exception {
@@ -54,6 +55,13 @@ class StressTest {
     @Test
     void three_machines_with_their_own_disks() throws Exception {
         play(OwnedNodes::new, Steps.quickOnCluster());
+    }
+
+    @Test
+    void restores_on_a_cluster_of_format_6() throws Exception {
+        beginsInFormat6 = true;
+        play(OwnedNodes::new, List.of("restore-expiry", "restore-expiry", "restore-mirror", "restore-full", "restore-rot", "restore-rot",
+                "restore-rot"));
     }
 
     @Test
@@ -95,6 +103,7 @@ class StressTest {
         assumeTrue(Posix.isRoot() && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
         var seeds = new SplittableRandom(SEED);
         try (var run = new Run(layout.call())) {
+            run.takesBlocksBack = beginsInFormat6;
             var kinds = kindsFor.apply(run.nodes);
             play(run, Steps.BEGIN, seeds);
             for (int round = 0; round < rounds; round++) play(run, Steps.shuffled(kinds, seeds), seeds);
