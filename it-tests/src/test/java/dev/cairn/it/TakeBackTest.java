@@ -152,6 +152,23 @@ class TakeBackTest extends OnTwoMounts {
     }
 
     @Test
+    void a_renamed_file_is_not_deleted_while_its_earlier_version_cannot_come_back() throws IOException {
+        shell("mkdir t; head -c 12M /dev/urandom >t/file");
+        cairn(a, "snapshot", "create", "good").orFail();
+        shell("echo junk 1<>t/file; mv t/file t/file.locked; echo pay >t/ransom");
+        leaveFree(8);
+        try (var _ = Files.newInputStream(b.resolve("t/file.locked"))) {
+            var run = cairn(a, "snapshot", "restore", "--delete", "good", "t");
+            assertThat(run.code()).isOne();
+            assertThat(run.err()).contains("t/file cannot be restored");
+            assertThat(shell("ls -A t")).isEqualTo("file.locked\n");
+        }
+        awaitForecast("--delete good t", 0);
+        restore("--delete good t");
+        assertAsIn("good");
+    }
+
+    @Test
     void a_file_that_is_opened_after_the_plan_keeps_its_name() throws IOException {
         overwritePartly();
         var junk = shell("md5sum t/file");

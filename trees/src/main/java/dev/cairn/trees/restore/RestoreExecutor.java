@@ -166,8 +166,9 @@ public final class RestoreExecutor {
             finishWaiting();
         }
         filling = new FileFiller.Filling();
-        // Without a snapshot, a file that could not be restored may have its last good copy under a newer name.
-        boolean keeps = step.getAction() == Action.DELETE && undoNr == 0 && hasFailed && !plan.removesFirst()
+        // Without a snapshot, a file that could not be restored may have its last good copy under any newer name.
+        boolean keeps = step.getAction() == Action.DELETE && hasFailed
+                && ((undoNr == 0 && !plan.removesFirst()) || plan.lacksReplacement(step))
                 && EntryNames.databaseOf(RestorePlan.name(step)).isEmpty();
         if (keeps) {
             listener.done(step.toBuilder().setAction(Action.KEEP).build());
@@ -295,6 +296,9 @@ public final class RestoreExecutor {
 
     private void leaveAlone(RestoreStep step) {
         hasFailed = true;
+        if (step.getSavedIno() != 0) {
+            plan.noteUnrestored(step.getSavedIno());
+        }
         leftAlone.put(key(step.getDir(), RestorePlan.name(step)), new byte[0]);
     }
 

@@ -1,6 +1,7 @@
 package dev.cairn.trees.restore;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.repair.SortedStore;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.FileNames;
@@ -9,6 +10,7 @@ import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.RestoreStep.Action;
 import dev.cairn.proto.SurveyBlocks;
 import dev.cairn.text.Reason;
+import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.items.Key;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -68,6 +70,8 @@ public final class RestorePlan implements AutoCloseable {
     boolean takesBlocksBack;
     boolean blamesMissingNamesOnRestore;
     private final SortedStore steps;
+    /// The files that cannot be restored, by the inode numbers that they had in the live tree.
+    private final SortedStore unrestored;
     private long count;
     private EarlyRemovals earlyRemovals = EarlyRemovals.NONE;
 
@@ -80,11 +84,21 @@ public final class RestorePlan implements AutoCloseable {
         donors = new BlockDonors(scope.root, scratch);
         attributes = new FileAttributes(saved.root);
         steps = scratch.get();
+        unrestored = scratch.get();
         undo = scope.undone == null ? null : new UndoRule(this, scope.undone);
     }
 
     void add(Phase phase, RestoreStep.Builder step) {
         steps.put(key(phase, count++), step.build().toByteArray());
+    }
+
+    void noteUnrestored(long savedIno) {
+        unrestored.put(Keys.inode(SnapshotNodes.ino(savedIno)), new byte[0]);
+    }
+
+    /// Whether the step's live file is the newer version of a file that cannot be restored.
+    boolean lacksReplacement(RestoreStep step) {
+        return unrestored.get(Keys.inode(step.getIno())) != null;
     }
 
     private static Key key(Phase phase, long number) {

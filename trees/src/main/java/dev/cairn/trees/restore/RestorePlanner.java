@@ -242,7 +242,12 @@ public final class RestorePlanner {
                 if (saved.isDirectory()) {
                     restoreDirectory(parent, name, saved, back != null ? back : live, only);
                 } else {
-                    restoreFile(parent, name, saved, back != null ? back : live);
+                    try {
+                        restoreFile(parent, name, saved, back != null ? back : live);
+                    } catch (IOException e) {
+                        plan.noteUnrestored(saved.status().ino());
+                        throw e;
+                    }
                 }
             }
         }
