@@ -85,9 +85,7 @@ final class Operations {
     }
 
     void run(Operation operation) {
-        var lacking = takeLacking();
-        if (operation.lockHold() instanceof HeldLocks held) held.admit(transactions, lacking);
-        execute(operation, lacking);
+        execute(operation, takeLacking());
     }
 
     private Prerequisites takeLacking() {
@@ -107,6 +105,8 @@ final class Operations {
             end(operation, lacking, Errno.EIO);
             return;
         }
+        // After every wait too: the operation may have let go of these locks, and would queue behind a revoke that waits for its own hold.
+        if (operation.lockHold() instanceof HeldLocks held) held.admit(transactions, lacking);
         boolean serves = registration.serving() && registration.leaseHolds() && !(changesHeld && beginsChange(operation));
         boolean allocates = operation.hold().compareTo(Operation.Hold.MAY_ALLOCATE) >= 0;
         boolean lacksManifest = serves && manifests.isWithheld();
