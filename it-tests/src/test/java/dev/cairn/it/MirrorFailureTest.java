@@ -129,8 +129,9 @@ class MirrorFailureTest {
             sites.shell("rm source/film");
             pull();
             sites.shell("fallocate -l %d target/filler".formatted(sites.target.toFile().getUsableSpace() - (24 << 20)));
-            assertFails(promote("--dry-run", "--snapshot", earlier), "the restore needs", "not promoted", "cairn snapshot hold " + earlier);
-            assertFails(promote("--snapshot", earlier), "the restore needs", "not promoted");
+            assertFails(promote("--dry-run", "--snapshot", earlier), "no room for a copy", "not promoted",
+                    "cairn snapshot hold " + earlier);
+            assertFails(promote("--snapshot", earlier), "no room for a copy", "not promoted");
         }
         sites.cairn("mirror", "status", sites.target).orFail();
         pull();

@@ -117,6 +117,12 @@ class RestoredDamageTest extends OnTwoMounts {
         try (var scrubber = open()) {
             scrubAndRecord(scrubber);
         }
+        assertThat(run("snapshot restore --dry-run monday dir").err()).contains("dir/file", "the snapshot's version is damaged");
+        assertRestoreRefuses();
+
+        // The record names the block under another owner.
+        record(ScrubFindings.newBuilder().addBlocks(ScrubFindings.Block.newBuilder().setIno(1).setBlock(address)));
+        assertThat(run("snapshot restore --dry-run monday dir").out()).contains("copy 4K, take back 1020K");
         assertRestoreRefuses();
 
         var ofOlderNode = ScrubFindings.newBuilder().addBlocks(ScrubFindings.Block.newBuilder().setOffset(BAD_OFFSET)
@@ -133,7 +139,9 @@ class RestoredDamageTest extends OnTwoMounts {
     }
 
     private void assertRestoreRefuses() {
-        Scratch.eventually(() -> assertThat(run("snapshot restore --dry-run monday dir").out()).contains("copy 4K, take back 1020K"));
+        // A refused run's temporary file gives its blocks back in the background.
+        Scratch.eventually(() -> assertThat(run("snapshot restore --dry-run monday dir").out())
+                .containsAnyOf("create 0", "nothing to restore", "copy 4K, take back 1020K"));
         var restore = run("snapshot restore --no-snapshot monday dir");
         assertThat(restore.code()).isOne();
         assertThat(restore.err()).contains("dir/file", "Input/output error");
@@ -206,6 +214,33 @@ class RestoredDamageTest extends OnTwoMounts {
 
         assertThat(cairn(b, "snapshot", "restore", "monday", "dir").orFail().out()).contains("replaced 1");
         shell("cmp ../original ../b/dir/file");
+    }
+
+    @Test
+    void a_restore_does_not_pass_an_unchanged_file_that_shares_known_damage_with_the_snapshot() throws IOException {
+        run("snapshot create monday").orFail();
+        rot();
+        try (var scrubber = open()) {
+            scrubAndRecord(scrubber);
+        }
+
+        var restore = cairn(b, "snapshot", "restore", "monday", "dir");
+        assertThat(restore.code()).isOne();
+        assertThat(restore.err()).contains("dir/file", "the snapshot's version is damaged");
+    }
+
+    @Test
+    void an_undo_brings_the_sound_version_back_after_a_restore_has_taken_unknown_rot() throws IOException {
+        run("snapshot create monday").orFail();
+        shell("head -c 1M /dev/urandom | tee ../newer | dd of=dir/file conv=notrunc,fsync status=none");
+        rot();
+        assertThat(run("snapshot restore monday dir").orFail().out()).contains("took back 1M");
+        try (var scrubber = open()) {
+            scrubAndRecord(scrubber);
+        }
+
+        run("snapshot restore --undo monday %s dir".formatted(shell("cd .snapshots; ls -d before-restore-*").strip())).orFail();
+        shell("cmp ../newer ../b/dir/file");
     }
 
     @Test

@@ -51,6 +51,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -79,6 +80,8 @@ final class SimulatedVolume implements AutoCloseable {
     private final ActorTestKit kit = ActorTestKit.create();
     /// Otherwise the server's date stays at the start of 1970.
     volatile boolean hasRealDate;
+    /// The server then ticks whenever a request comes and a tick is due.
+    volatile boolean hasTicks;
     /// Readers get leases that outlast a test, and no deletion waits for them.
     volatile boolean breaksSnapshotLeases;
     /// Above the last snapshot's number: the volume acts as if it had made and deleted so many.
@@ -179,6 +182,7 @@ final class SimulatedVolume implements AutoCloseable {
         return Behaviors.setup(context -> {
             var core = new ServerCore(state, ServerSettings.DEFAULT, state::geometry, () -> hasRealDate ? System.currentTimeMillis() : 0);
             core.expectNoOtherSlots();
+            var tickedNanos = new AtomicLong(System.nanoTime());
             var mounts = new HashMap<Long, ActorRef<ServerProtocol.ToMount>>();
             var geometry = VolumeGeometry.newBuilder().setFormat(Formats.NEWEST).setFsid(FSID).setMetadataBlocks(metadata.blocks())
                     .setMetadataFirst(METADATA_FIRST).setDataBlocks(data.blocks()).setDataFirst(DATA_FIRST).build();
@@ -199,6 +203,10 @@ final class SimulatedVolume implements AutoCloseable {
                 if (request.hasRenewLease() || request.hasGetSpaceReport()) heartbeats.increment();
                 mounts.put(request.getRid(), message.replyTo());
                 carryOut(core, core.decide(request, System.nanoTime()), mounts);
+                if (hasTicks && System.nanoTime() - tickedNanos.get() >= ServerSettings.DEFAULT.tick().toNanos()) {
+                    tickedNanos.set(System.nanoTime());
+                    carryOut(core, core.tick(System.nanoTime()), mounts);
+                }
                 return Behaviors.same();
             }).build();
         });

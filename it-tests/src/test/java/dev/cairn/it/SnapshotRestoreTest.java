@@ -80,6 +80,7 @@ class SnapshotRestoreTest extends OnTwoMounts {
 
     @Test
     void a_killed_restore_can_be_run_again() throws IOException {
+        mounts.volume.hasTicks = true;
         play("killed", 0);
     }
 
@@ -149,7 +150,7 @@ class SnapshotRestoreTest extends OnTwoMounts {
         var scope = new RestorePlan.Scope(a.resolve(".snapshots/good"), a, List.of(Path.of("t")), true, false);
         var failed = new ArrayList<Path>();
         try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch);
-                var holder = new RestoreHolder(scope.snapshot(), scope.names(), false)) {
+                var holder = new RestoreHolder(scope.snapshot(), scope.names(), false, 1, _ -> {})) {
             new RestorePlanner(plan, true, () -> {}).plan();
             cairn(a, "snapshot", "create", "undo").orFail();
             onOtherMount("umask 022; echo secret | tee t/{arrived,edited,spared}/sub/f");

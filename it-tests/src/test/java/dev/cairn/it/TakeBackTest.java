@@ -256,7 +256,7 @@ class TakeBackTest extends OnTwoMounts {
     private void restoreWatched(Runnable action) throws IOException {
         var scope = new RestorePlan.Scope(a.resolve(".snapshots/good"), a, List.of(Path.of("t")), false, false);
         try (var scratch = new ScratchFile(Catalogue.SCRATCH); var plan = new RestorePlan(scope, scratch);
-                var holder = new RestoreHolder(scope.snapshot(), scope.names(), false)) {
+                var holder = new RestoreHolder(scope.snapshot(), scope.names(), false, 1, _ -> {})) {
             plan.takeBlocksBack();
             new RestorePlanner(plan, false, () -> {}).plan();
             var executor = new RestoreExecutor(plan, 0, holder, new RestoreExecutor.Listener() {

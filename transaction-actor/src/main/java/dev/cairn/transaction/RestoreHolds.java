@@ -42,6 +42,13 @@ public final class RestoreHolds {
         return (later.getOfOperator() || later.getUid() == earlier.getUid()) && isWithin(earlier.getPath(), later.getPath());
     }
 
+    /// Two runs over the same files would each get a part of the blocks, and neither could finish. No user keeps another one waiting.
+    public static boolean mustWait(RestoreHold wanted, RestoreHold other) {
+        boolean isPeer = wanted.getUid() == other.getUid() || (wanted.getOfOperator() && other.getOfOperator());
+        return isPeer && !other.getInterrupted() && other.getId() != wanted.getId()
+                && (isWithin(wanted.getPath(), other.getPath()) || isWithin(other.getPath(), wanted.getPath()));
+    }
+
     public static boolean isWithin(String path, String top) {
         return (path + "/").startsWith(top.equals("/") ? top : top + "/") && !path.isEmpty();
     }

@@ -6,6 +6,8 @@ import java.io.PrintStream;
 import java.time.Duration;
 import java.util.concurrent.Callable;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 
 /// Says on standard error what is being waited for, so that nobody wonders: a person after a second, a script's log after ten.
@@ -55,6 +57,17 @@ public record Progress(PrintStream err, String command) {
             case OutOfMemoryError full -> throw full;
             case Throwable other -> throw new IllegalStateException(other);
         }
+    }
+
+    /// Adds the advice to a state that has not changed for almost as long as a script's log is silent.
+    public static Supplier<String> withAdviceOnStall(Supplier<String> state, String advice) {
+        var last = new AtomicReference<>("");
+        var changedNanos = new AtomicLong();
+        return () -> {
+            var now = state.get();
+            if (!now.equals(last.getAndSet(now))) changedNanos.set(System.nanoTime());
+            return System.nanoTime() - changedNanos.get() < REPEAT.minusSeconds(2).toNanos() ? now : now + "; " + advice;
+        };
     }
 
     private static void sleep(Duration time) {

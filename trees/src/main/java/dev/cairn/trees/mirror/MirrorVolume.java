@@ -1,8 +1,6 @@
 package dev.cairn.trees.mirror;
 
-import com.google.protobuf.Parser;
 import dev.cairn.filesystem.client.Snapshots;
-import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
@@ -11,7 +9,6 @@ import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.DiffSnapshots;
 import dev.cairn.proto.DiffSnapshotsReply;
 import dev.cairn.proto.GetSnapshots;
-import dev.cairn.proto.HiddenXattrs;
 import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.ScrubFindings;
 import dev.cairn.proto.SnapshotInfo;
@@ -19,6 +16,7 @@ import dev.cairn.proto.StatVolumeReply;
 import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.trees.tree.FileHandle;
+import dev.cairn.trees.tree.HiddenRecords;
 import dev.cairn.trees.tree.LossGuard;
 import dev.cairn.trees.tree.TreePaths;
 import dev.cairn.util.Poll;
@@ -27,7 +25,6 @@ import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Predicate;
 import org.jspecify.annotations.NullMarked;
@@ -151,27 +148,11 @@ public final class MirrorVolume implements AutoCloseable {
 
     /// @param dir the root of the volume or of a snapshot
     static List<MirrorRecord> recordsIn(Path dir) throws IOException {
-        return hiddenXattrs(dir, MirrorRules::isRecord, MirrorRecord.parser());
+        return HiddenRecords.in(dir, MirrorRules::isRecord, MirrorRecord.parser());
     }
 
-    /// What the scrubs and the readers of all nodes have found.
     List<ScrubFindings> findings() throws IOException {
-        return hiddenXattrs(root, name -> name.startsWith(Scrubbing.FINDINGS_XATTR_PREFIX), ScrubFindings.parser());
-    }
-
-    private static <T> List<T> hiddenXattrs(Path dir, Predicate<String> isWanted, Parser<T> parser) throws IOException {
-        var records = new ArrayList<T>();
-        try (var held = HeldFile.open(dir); var handle = new FileHandle(dir, Libc.O_RDONLY)) {
-            handle.forEachPage(AdminRequest.newBuilder().setHiddenXattrs(HiddenXattrs.getDefaultInstance()), page -> {
-                for (var name : page.getHiddenXattrs().getNamesList()) {
-                    var value = isWanted.test(name.toStringUtf8()) ? held.xattr(name.toStringUtf8()) : null;
-                    if (value != null) {
-                        records.add(parser.parseFrom(value));
-                    }
-                }
-            });
-        }
-        return records;
+        return HiddenRecords.findings(root);
     }
 
     /// A record must not outlast a loss of the work that it reports, so that work is made durable first.

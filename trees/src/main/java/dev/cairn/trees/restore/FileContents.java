@@ -95,18 +95,26 @@ final class FileContents {
                 && then.bytes() == now.bytes() && then.sectors() == now.sectors();
     }
 
+    /// What a comparison makes of bytes that it cannot read. A restore replaces a damaged file. An undo does so too, because damage is
+    /// no later work.
+    enum Unreadable { DIFFERS, IS_EQUAL }
+
     /// For two files of any one type. A symbolic link can be read only by its name.
-    static boolean areEqual(HeldFile saved, Path savedName, HeldFile live, Path liveName) throws IOException {
+    static boolean areEqual(HeldFile saved, Path savedName, HeldFile live, Path liveName, Unreadable unreadable) throws IOException {
         return switch (saved.status().type()) {
-            case HeldFile.REGULAR -> areEqual(saved, live);
+            case HeldFile.REGULAR -> areEqual(saved, live, unreadable);
             case HeldFile.SYMLINK -> isSameInode(saved, live) || Files.readSymbolicLink(savedName).equals(Files.readSymbolicLink(liveName));
             default -> saved.status().rdev() == live.status().rdev();
         };
     }
 
+    static boolean areEqual(HeldFile saved, HeldFile live) throws IOException {
+        return areEqual(saved, live, Unreadable.DIFFERS);
+    }
+
     /// The data_version of an inode answers without a read, and so without a recall. Otherwise size and time prove nothing, but only
     /// files that agree in them are worth a comparison: an earlier restore has made those.
-    static boolean areEqual(HeldFile saved, HeldFile live) throws IOException {
+    private static boolean areEqual(HeldFile saved, HeldFile live, Unreadable unreadable) throws IOException {
         if (saved.status().bytes() != live.status().bytes() || !Files.isReadable(live.path())) {
             return false;
         }
@@ -115,11 +123,11 @@ final class FileContents {
         }
         return saved.status().mtime().equals(live.status().mtime())
                 && (askOffline(saved, RestoreOffline.newBuilder().setEqualIno(live.status().ino()))
-                        || haveSameBytes(saved, live));
+                        || haveSameBytes(saved, live, unreadable));
     }
 
     /// The blocks that a restore has taken back need no reading, and neither do the holes that both files have.
-    private static boolean haveSameBytes(HeldFile saved, HeldFile live) throws IOException {
+    private static boolean haveSameBytes(HeldFile saved, HeldFile live, Unreadable unreadable) throws IOException {
         long size = saved.status().bytes();
         var shared = new SharedRanges(saved, live.status().ino());
         var savedExtents = new ExtentMap(client(saved), 0, size);
@@ -130,7 +138,7 @@ final class FileContents {
                 // The extents of a small file would take longer to ask for than its bytes.
                 long holeEnd = stretch.isShared() || size <= COMPARED_BYTES ? at : commonHoleEnd(savedExtents, liveExtents, at);
                 long end = stretch.isShared() ? stretch.end() : holeEnd > at ? holeEnd : Math.min(stretch.end(), at + COMPARED_BYTES);
-                if (!stretch.isShared() && holeEnd == at && !hasBytes(other, at, read(one, at, end))) {
+                if (!stretch.isShared() && holeEnd == at && !isSameRange(one, other, at, end, unreadable)) {
                     return false;
                 }
                 at = end;
@@ -139,12 +147,12 @@ final class FileContents {
         }
     }
 
-    /// A live file that cannot be read counts as different, so the restore replaces it.
-    private static boolean hasBytes(RandomAccessFile live, long offset, byte[] saved) {
+    private static boolean isSameRange(RandomAccessFile one, RandomAccessFile other, long from, long end, Unreadable unreadable) {
         try {
-            return Arrays.equals(saved, read(live, offset, offset + saved.length));
+            return Arrays.equals(read(one, from, end), read(other, from, end));
         } catch (IOException _) {
-            return false;
+            // The step that replaces the file meets an error of its source again, and reports it.
+            return unreadable == Unreadable.IS_EQUAL;
         }
     }
 

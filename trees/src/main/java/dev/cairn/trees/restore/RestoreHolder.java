@@ -22,7 +22,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
-import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
 
@@ -32,7 +32,8 @@ public final class RestoreHolder implements AutoCloseable {
     private static final Duration RENEW_EVERY = RestoreHolds.SILENCE_MAX.dividedBy(8);
     /// Nobody can end the hold for [RestoreHolds#SILENCE_MAX] after a renewal was sent.
     private static final Duration TRUSTED_FOR = RestoreHolds.SILENCE_MAX.dividedBy(2);
-    private static final Poll DECISION = new Poll(RestoreHolds.SILENCE_MAX.multipliedBy(4), Duration.ofMillis(250));
+    /// The other run has a name that `status` shows, and may take days.
+    private static final Poll TURN = new Poll(Duration.ofDays(365), Duration.ofMillis(500));
 
     private final FileHandle snapshots;
     private final String snapshot;
@@ -48,24 +49,35 @@ public final class RestoreHolder implements AutoCloseable {
     private boolean hasEnded;
     private long renewedNanos;
 
-    /// A refusal does not stop a restore that replaces each file atomically, so it only shows in [#obstacleToRemovals].
+    /// Waits for the runs that restore some of the same files. A refusal does not stop a restore that replaces each file atomically,
+    /// so it only shows in [#obstacleToRemovals].
     ///
     /// @param isHeldByOperator that hold serves instead, if the server is too old for this one
-    public RestoreHolder(Path snapshotRoot, List<Path> names, boolean isHeldByOperator) throws IOException {
+    /// @param runId            is random, and the same for both holds of an undo
+    /// @param awaited          is told for which run this one waits
+    public RestoreHolder(Path snapshotRoot, List<Path> names, boolean isHeldByOperator, long runId, Consumer<RestoreHold> awaited)
+            throws IOException {
         snapshots = new FileHandle(Objects.requireNonNull(snapshotRoot.getParent()), Libc.O_RDONLY);
         snapshot = snapshotRoot.getFileName().toString();
-        hold = RestoreHold.newBuilder().setId(ThreadLocalRandom.current().nextLong()).setPath(pathOf(names))
-                .setPid((int) ProcessHandle.current().pid());
+        hold = RestoreHold.newBuilder().setId(runId).setPath(pathOf(names)).setPid((int) ProcessHandle.current().pid());
         this.isHeldByOperator = isHeldByOperator;
         try {
-            renewedNanos = System.nanoTime();
-            var begun = send(RestoreHoldChange.newBuilder().setStep(Step.BEGIN));
+            var begun = TURN.until(() -> begin(awaited), answer -> !answer.hasAwaited());
             inheritsMissingNames = own(begun).filter(RestoreHold::getRemovesFirst).isPresent();
             mayBeIgnored = begun.getSlotIgnoresHolds();
             renewer.startAfter(RENEW_EVERY);
         } catch (IOException e) {
             refusal = RestorePlan.reason(e);
         }
+    }
+
+    private SnapshotsChanged begin(Consumer<RestoreHold> awaited) throws IOException {
+        renewedNanos = System.nanoTime();
+        var answer = send(RestoreHoldChange.newBuilder().setStep(Step.BEGIN));
+        if (answer.hasAwaited()) {
+            awaited.accept(answer.getAwaited());
+        }
+        return answer;
     }
 
     private static String pathOf(List<Path> names) {
@@ -143,12 +155,7 @@ public final class RestoreHolder implements AutoCloseable {
             return Optional.empty();
         }
         hold.setRemovesFirst((hold.getRemovesFirst() && !hasPutAllBack) || (inheritsMissingNames && outcome == Outcome.NAMES_MISSING));
-        var end = RestoreHoldChange.newBuilder().setStep(Step.END).setOutcome(outcome);
-        var ended = DECISION.until(() -> send(end), answer -> !answer.getUndecided());
-        if (ended.getUndecided()) {
-            throw new IOException("the server has not decided whether an earlier restore still runs");
-        }
-        return own(ended);
+        return own(send(RestoreHoldChange.newBuilder().setStep(Step.END).setOutcome(outcome)));
     }
 
     private Optional<RestoreHold> own(SnapshotsChanged answer) {

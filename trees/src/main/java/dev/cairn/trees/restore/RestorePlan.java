@@ -12,6 +12,7 @@ import dev.cairn.proto.SurveyBlocks;
 import dev.cairn.text.Reason;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.items.Key;
+import dev.cairn.trees.tree.HiddenRecords;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -62,6 +63,7 @@ public final class RestorePlan implements AutoCloseable {
     final FileLocations live;
     final HardLinks links;
     final BlockDonors donors;
+    final ListedDamage damage = new ListedDamage();
     final FileAttributes attributes;
     final Supplier<SortedStore> scratch;
     final @Nullable UndoRule undo;
@@ -122,6 +124,11 @@ public final class RestorePlan implements AutoCloseable {
         }
         var reply = AdminIoctl.call(snapshot, AdminRequest.newBuilder().setSurveyBlocks(SurveyBlocks.getDefaultInstance()).build());
         return !SharedRanges.isUnavailable(reply.getErrno()) && FileContents.require(reply).hasBlocksSurveyed();
+    }
+
+    /// To be called before the planning, by an operator.
+    public void considerKnownDamage() throws IOException {
+        damage.add(HiddenRecords.findings(scope.root));
     }
 
     /// To be called before the planning. Only the execution needs format 6.

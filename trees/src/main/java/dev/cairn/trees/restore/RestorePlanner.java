@@ -375,6 +375,7 @@ public final class RestorePlanner {
             return;
         }
         requireNoNewerLog(parent, name);
+        plan.damage.requireSound(saved);
         boolean isLink = plan.links.isPlanned(saved.status().ino());
         long bytes = isLink || saved.status().type() != HeldFile.REGULAR ? 0 : FileContents.allocatedBytes(saved);
         var step = creation(parent, name, saved, live, bytes).setCopyBytes(bytes == 0 || FileContents.staysOffline(saved) ? 0 : bytes);
@@ -400,14 +401,15 @@ public final class RestorePlanner {
     }
 
     private boolean canStay(Level parent, Path name, HeldFile saved, HeldFile live) throws IOException {
-        if (saved.status().type() != live.status().type() || plan.links.isTaken(live)) {
+        if (saved.status().type() != live.status().type() || plan.links.isTaken(live)
+                || (plan.undo == null && plan.damage.isDamaged(live))) {
             return false;
         }
         if (isUntouched(saved, live)) {
             return true;
         }
         boolean hasSameContents = FileContents.areEqual(saved, parent.saved.path().resolve(name), live,
-                (parent.live.file == null ? parent.live.path : parent.live.file.path()).resolve(name));
+                (parent.live.file == null ? parent.live.path : parent.live.file.path()).resolve(name), FileContents.Unreadable.DIFFERS);
         // The other names of another file must not get these attributes.
         return hasSameContents && (isSameInode(saved, live) || live.status().links() == 1 || !attributes.differ(saved, live));
     }

@@ -84,7 +84,8 @@ final class UndoRule implements AutoCloseable {
     }
 
     private boolean hasSameContents(HeldFile saved, HeldFile live, Path path) throws IOException {
-        return FileContents.areEqual(saved, restore.snapshot().resolve(restore.root().relativize(path)), live, path);
+        return FileContents.areEqual(saved, restore.snapshot().resolve(restore.root().relativize(path)), live, path,
+                FileContents.Unreadable.IS_EQUAL);
     }
 
     /// Whether the source has this very inode under this name. Only such a file can have been moved here by the restore.

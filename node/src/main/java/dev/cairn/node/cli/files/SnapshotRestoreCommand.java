@@ -8,13 +8,13 @@ import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.cli.Progress;
 import dev.cairn.node.cli.UndoSnapshot;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.cli.VolumePath;
 import dev.cairn.node.config.Advice;
 import dev.cairn.proto.DiffSnapshots;
 import dev.cairn.proto.DiffSnapshotsReply.What;
-import dev.cairn.proto.RestoreHold;
 import dev.cairn.proto.RestoreHoldChange.Outcome;
 import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.RestoreStep.Action;
@@ -22,7 +22,6 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotRestored;
 import dev.cairn.proto.StatVolume;
 import dev.cairn.text.Bytes;
-import dev.cairn.text.Reason;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.ScratchFile;
 import dev.cairn.transaction.RestoreHolds;
@@ -49,6 +48,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiConsumer;
+import java.util.function.Supplier;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -152,14 +152,16 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         if (upgrades && !mayTakeBack) {
             throw new CommandFailure("--upgrade needs root or the node's user, and a node of Cairn 0.9 or later: leave the option out");
         }
-        // The question also commits the accident, so that the server knows which blocks the files have let go of.
-        hasFormat6 = mayTakeBack && statVolume(path.root()).getFormat() >= Formats.V6;
         holdAdvice = RestoreHolds.isHeldByOperator(info) ? "" : "; %s'cairn snapshot hold %s %s' keeps the snapshot meanwhile"
                 .formatted(mayTakeBack ? "" : "as root, ", name, Advice.quote(path.root()));
         say("path", shown(path.live()));
-        try (var source = hold(path, info); var undone = undoneSource == null ? null
-                : hold(path, SnapshotCommand.named(this, path.snapshots(), undoneSource))) {
-            holder = source;
+        try (var sources = new HeldSources(this, path)) {
+            holder = dryRun.wanted ? null : sources.hold(name);
+            if (!dryRun.wanted && undoneSource != null) {
+                sources.hold(undoneSource);
+            }
+            // The question also commits the accident, so that the server knows which blocks the files have let go of.
+            hasFormat6 = mayTakeBack && statVolume(path.root()).getFormat() >= Formats.V6;
             undoesInterruptedRestore = undoneSource != null && RestoreHolder.mayHaveLeftNamesMissing(
                     SnapshotCommand.named(this, path.snapshots(), undoneSource), path.names());
             var outcome = Outcome.NAMES_MISSING;
@@ -167,39 +169,17 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
                 restoreOrRefuse(scope, path);
                 outcome = leavesNamesMissing ? outcome : result.getFailed() > 0 ? Outcome.FILES_LEFT : Outcome.COMPLETE;
             } finally {
-                endHold(source, name, path, outcome);
-                endHold(undone, undoneSource, path, outcome);
+                holdAdvice = sources.end(outcome) ? "" : holdAdvice;
             }
         }
         if (result.getFailed() > 0 && !holdAdvice.isEmpty()) {
-            progress().warn("some files need another run" + holdAdvice);
+            progress().warn("the files above were not restored" + holdAdvice);
         }
         if (json) {
             json(result);
         } else if (result.getKept() > 0) {
             print("kept       %d newer files and directories%s", result.getKept(),
                     undoneSource != null ? "" : deletes ? ", because something could not be restored" : "; --delete removes them");
-        }
-    }
-
-    /// A dry run holds nothing.
-    private @Nullable RestoreHolder hold(VolumePath path, SnapshotInfo snapshot) throws IOException {
-        return dryRun.wanted ? null
-                : new RestoreHolder(path.snapshots().resolve(snapshot.getName()), path.names(), RestoreHolds.isHeldByOperator(snapshot));
-    }
-
-    private void endHold(@Nullable RestoreHolder held, @Nullable String snapshot, VolumePath path, Outcome outcome) {
-        var release = "'cairn snapshot release %s %s'".formatted(snapshot, Advice.quote(path.root()));
-        try {
-            var kept = held == null ? Optional.<RestoreHold>empty() : held.end(outcome);
-            if (kept.isPresent()) {
-                holdAdvice = "";
-                progress().warn("snapshot %s stays held until you repeat the restore, because %s"
-                        .formatted(snapshot, kept.get().getRemovesFirst() ? "files may be missing" : "it has expired meanwhile"));
-            }
-        } catch (IOException e) {
-            progress().warn(advice().complete("the hold on snapshot %s may stay (%s): repeating the restore ends it, and so does %s"
-                    .formatted(snapshot, Reason.of(e), release)));
         }
     }
 
@@ -288,6 +268,9 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             if (hasFormat6 || upgrades) {
                 plan.takeBlocksBack();
             }
+            if (mayTakeBack) {
+                plan.considerKnownDamage();
+            }
             plan.limitOpenBytes(openBytesMax);
             if (undoesInterruptedRestore) {
                 plan.blameMissingNamesOnRestore();
@@ -315,7 +298,7 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         examined.set(0);
         partlyOverwritten = 0;
         try {
-            progress().during(() -> "comparing: " + examined + " files", () -> {
+            progress().during(withStallAdvice(() -> "comparing: " + examined + " files", path), () -> {
                 var planner = new RestorePlanner(plan, moves != Moves.NONE, examined::incrementAndGet);
                 if (moves == Moves.ANYWHERE) {
                     forEachRename(path, (then, now) -> planner.follow(then, now, followsMoves));
@@ -478,11 +461,12 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         result.clear();
         var executor = new RestoreExecutor(plan, withoutSnapshot ? 0 : makeUndoSnapshot(plan, path, onlyCreates, deletesNames),
                 Objects.requireNonNull(holder), this);
-        progress().during(() -> "restoring: %d of %d files, %s of %s".formatted(changes(), steps, Bytes.human(copiedBytes.get()), bytes),
-                () -> {
-                    executor.run(path.nearestReadableDirectory());
-                    return true;
-                });
+        Supplier<String> state = () -> "restoring: %d of %d files, %s of %s"
+                .formatted(changes(), steps, Bytes.human(copiedBytes.get()), bytes);
+        progress().during(withStallAdvice(state, path), () -> {
+            executor.run(path.nearestReadableDirectory());
+            return true;
+        });
         say("restored", counts("created %d, replaced %d, updated %d, deleted %d%s; copied %s", "moved") + takenBack(", took back "));
         if (result.getTakenBackBytes() > 0) {
             say("unread", "Cairn now checks those blocks, and 'cairn status %s' shows how far it is".formatted(Advice.quote(path.root())));
@@ -490,6 +474,12 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         if (lackingRights > 1) {
             progress().warn((lackingRights - 1) + " more files had or have another owner or project");
         }
+    }
+
+    /// A restore may wait for a tier's agent, a lock or a machine, and only the node knows which.
+    private Supplier<String> withStallAdvice(Supplier<String> state, VolumePath path) {
+        return Progress.withAdviceOnStall(state,
+                advice().complete("'cairn status %s' names what it waits for".formatted(Advice.quote(path.root()))));
     }
 
     private UndoSnapshot undoSnapshot(VolumePath path) {

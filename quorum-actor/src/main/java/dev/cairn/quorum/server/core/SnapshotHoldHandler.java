@@ -29,22 +29,13 @@ import org.jspecify.annotations.NullMarked;
 ///                  '--END--> gone
 @NullMarked
 final class SnapshotHoldHandler {
-    /// What the server has heard of one run in this term.
-    private static final class Run {
-        /// Both count the requests of all runs, and are 0 for a request of an earlier term.
-        long firstRequestNr;
-        long lastRequestNr;
-        /// Silence is counted in ticks, so a server that stalls takes no restore for interrupted.
-        long silentTicks;
-    }
-
     private record RunId(int snapshotNr, long holdId) {}
 
     private final ServerState state;
     private final IntPredicate isDeleting;
     private final long silentTicksMax;
-    private final Map<RunId, Run> runs = new HashMap<>();
-    private long requestNr;
+    /// Silence is counted in ticks of this term, so a server that stalls or is new takes no restore for interrupted.
+    private final Map<RunId, Long> silentTicks = new HashMap<>();
 
     SnapshotHoldHandler(ServerState state, IntPredicate isDeleting, Duration tick) {
         this.state = state;
@@ -81,7 +72,7 @@ final class SnapshotHoldHandler {
                 case RENEW, UNRECOGNIZED -> refused("its hold on snapshot " + snapshot.getName() + " has been released");
             };
         }
-        heard(snapshot, own.get());
+        silentTicks.remove(new RunId(snapshot.getNr(), asked.getId()));
         var others = new ArrayList<>(RestoreHolds.of(snapshot));
         int position = others.indexOf(own.get());
         others.remove(position);
@@ -108,6 +99,11 @@ final class SnapshotHoldHandler {
 
     /// The new run takes over the interrupted holds of the same command, so repeated kills leave one hold.
     private SnapshotsChanged begin(DecisionDraft draft, SnapshotInfo snapshot, RestoreHold wanted) {
+        var rival = state.snapshots().heldByRestores().stream().flatMap(held -> RestoreHolds.of(held).stream())
+                .filter(hold -> RestoreHolds.mustWait(wanted, hold)).findFirst();
+        if (rival.isPresent()) {
+            return SnapshotsChanged.newBuilder().setAwaited(rival.get()).build();
+        }
         var holds = new ArrayList<>(RestoreHolds.of(snapshot));
         var inherited = holds.stream()
                 .filter(hold -> hold.getInterrupted() && hold.getUid() == wanted.getUid() && hold.getPath().equals(wanted.getPath()))
@@ -119,22 +115,13 @@ final class SnapshotHoldHandler {
         }
         holds.removeAll(inherited);
         holds.add(wanted.toBuilder().setRemovesFirst(inherited.stream().anyMatch(RestoreHold::getRemovesFirst)).build());
-        heard(snapshot, wanted);
-        run(snapshot, wanted).firstRequestNr = requestNr;
         return store(draft, snapshot, holds);
     }
 
     private SnapshotsChanged end(DecisionDraft draft, SnapshotInfo snapshot, RestoreHold own, List<RestoreHold> others,
             RestoreHoldChange end, long nowSeconds) {
         boolean leavesNamesMissing = end.getOutcome() == RestoreHoldChange.Outcome.NAMES_MISSING;
-        var finished = others.stream()
-                .filter(hold -> RestoreHolds.covers(own, hold) && !(leavesNamesMissing && hold.getRemovesFirst())).toList();
-        // A run that has not renewed its hold since this one began may just have been killed. Its silence or its next renewal tells.
-        if (finished.stream().anyMatch(hold -> !hold.getInterrupted()
-                && run(snapshot, hold).lastRequestNr <= run(snapshot, own).firstRequestNr)) {
-            return SnapshotsChanged.newBuilder().setUndecided(true).build();
-        }
-        others.removeIf(hold -> hold.getInterrupted() && finished.contains(hold));
+        others.removeIf(hold -> hold.getInterrupted() && RestoreHolds.covers(own, hold) && !(leavesNamesMissing && hold.getRemovesFirst()));
         // An incomplete run is told to try again, which it could not if the snapshot went at once.
         if (end.getHold().getRemovesFirst() || (end.getOutcome() != RestoreHoldChange.Outcome.COMPLETE
                 && SnapshotKind.hasExpired(snapshot, state.snapshots().list(), nowSeconds))) {
@@ -143,22 +130,13 @@ final class SnapshotHoldHandler {
         return store(draft, snapshot, others);
     }
 
-    private Run run(SnapshotInfo snapshot, RestoreHold hold) {
-        return runs.computeIfAbsent(new RunId(snapshot.getNr(), hold.getId()), _ -> new Run());
-    }
-
-    private void heard(SnapshotInfo snapshot, RestoreHold hold) {
-        var run = run(snapshot, hold);
-        run.lastRequestNr = ++requestNr;
-        run.silentTicks = 0;
-    }
-
     void tick(DecisionDraft draft, long nowSeconds) {
         for (var snapshot : state.snapshots().heldByRestores()) {
             var holds = new ArrayList<RestoreHold>();
             for (var hold : RestoreHolds.of(snapshot)) {
                 if (!RestoreHolds.hasLapsed(hold, nowSeconds)) {
-                    holds.add(++run(snapshot, hold).silentTicks > silentTicksMax ? hold.toBuilder().setInterrupted(true).build() : hold);
+                    long ticks = silentTicks.merge(new RunId(snapshot.getNr(), hold.getId()), 1L, Long::sum);
+                    holds.add(ticks > silentTicksMax ? hold.toBuilder().setInterrupted(true).build() : hold);
                 }
             }
             store(draft, snapshot, holds);
@@ -176,7 +154,7 @@ final class SnapshotHoldHandler {
                     SnapshotHoldChange.newBuilder().setName(snapshot.getName()).setHeld(byOperator || !restores.isEmpty())
                             .setOnlyByRestores(!byOperator && !restores.isEmpty()).addAllRestoreHolds(restores)));
             var ids = restores.stream().map(RestoreHold::getId).toList();
-            runs.keySet().removeIf(run -> run.snapshotNr == snapshot.getNr() && !ids.contains(run.holdId));
+            silentTicks.keySet().removeIf(run -> run.snapshotNr == snapshot.getNr() && !ids.contains(run.holdId));
         }
         return SnapshotsChanged.newBuilder().setSnapshot(named(snapshot.getName())).build();
     }

@@ -100,22 +100,26 @@ class SnapshotHoldHandlerTest {
 
     @Test
     void the_snapshot_stays_until_the_last_of_two_runs_has_ended() {
-        send(Step.BEGIN, run(1, 0, "/t"));
+        send(Step.BEGIN, run(1, 7, "/t"));
         send(Step.BEGIN, run(2, 0, "/t"));
-        assertThat(send(Step.END, run(2, 0, "/t")).getUndecided()).isTrue();
-        send(Step.RENEW, run(1, 0, "/t"));
-        assertThat(send(Step.END, run(2, 0, "/t")).getUndecided()).isFalse();
-        pass(run(1, 0, "/t"));
+        send(Step.END, run(2, 0, "/t"));
+        pass(run(1, 7, "/t"));
         assertThat(ids()).containsExactly(1L);
-        send(Step.END, run(1, 0, "/t"));
+        send(Step.END, run(1, 7, "/t"));
         assertExpires();
     }
 
     @Test
-    void a_run_right_after_a_kill_ends_the_killed_ones_hold() {
-        send(Step.BEGIN, run(1, 0, "/t"));
+    void a_run_waits_for_another_over_the_same_files_until_that_has_ended_or_is_silent() {
+        send(Step.BEGIN, run(1, 0, "/t/sub"));
+        pass(run(1, 0, "/t/sub"));
+        for (var path : List.of("/", "/t", "/t/sub", "/t/sub/file")) {
+            assertThat(send(Step.BEGIN, run(2, 0, path)).getAwaited().getId()).as(path).isOne();
+        }
+        assertThat(send(Step.BEGIN, run(3, 0, "/t/s")).hasAwaited()).isFalse();
+        send(Step.END, run(3, 0, "/t/s"));
+        pass();
         send(Step.BEGIN, run(2, 0, "/t"));
-        pass(run(2, 0, "/t"));
         assertThat(ids()).containsExactly(-1L, 2L);
         send(Step.END, run(2, 0, "/t"));
         assertExpires();
