@@ -12,6 +12,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -20,7 +21,8 @@ import java.util.stream.Stream;
 /// Runs a [Job] as a process, and kills it with its nodes when its time is over.
 final class JobProcess {
     /// @param stopped whether the budget ended first
-    record End(List<Outcome> outcomes, boolean stopped) {}
+    /// @param cpu     of the job and its nodes; zero where it cannot be counted
+    record End(List<Outcome> outcomes, boolean stopped, Duration cpu) {}
 
     /// Nodes leave their parent and its session, but they keep its environment.
     private static final String MARK = "TEST_JOB_ID";
@@ -47,6 +49,8 @@ final class JobProcess {
                 : new ProcessBuilder(job.equals(Job.LINT) ? List.of("lint/run") : List.of("./cairn", "prepare"));
         String id = UUID.randomUUID().toString();
         builder.environment().put(MARK, id);
+        Optional<CpuAccount> account = CpuAccount.open("cairn-job-" + id);
+        account.ifPresent(own -> builder.command(Stream.concat(own.launcher().stream(), builder.command().stream()).toList()));
         Process process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).redirectInput(new File("/dev/null")).start();
         Duration limit = options.search().plus(options.sets("cairn.long") ? Duration.ofDays(1) : Duration.ofMinutes(30));
         boolean budgetEndsFirst = budgetLeft.compareTo(limit) < 0;
@@ -68,7 +72,7 @@ final class JobProcess {
         } else if (outcomes.isEmpty() && options.selectsClasses()) {
             outcomes.add(failure(job, "no %s has this name".formatted(job.searches() ? "simulation" : "test")));
         }
-        return new End(outcomes, !ended && budgetEndsFirst);
+        return new End(outcomes, !ended && budgetEndsFirst, account.isPresent() ? account.get().close() : Duration.ZERO);
     }
 
     private Outcome failure(Job job, String why) {

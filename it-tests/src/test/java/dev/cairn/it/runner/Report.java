@@ -24,15 +24,17 @@ final class Report {
     private final List<String> failures = new ArrayList<>();
     private final List<String> deferred = new ArrayList<>();
     private final List<String> grown = new ArrayList<>();
+    private Duration cpuOfAll = Duration.ZERO;
 
     Report(PrintStream out) {
         this.out = out;
     }
 
     /// @param properties the `-D` arguments that the job ran with
-    synchronized void ended(String job, List<Outcome> ofJob, List<String> properties, Path log, Duration took) {
+    synchronized void ended(String job, List<Outcome> ofJob, List<String> properties, Path log, Duration took, Duration cpu) {
+        cpuOfAll = cpuOfAll.plus(cpu);
         outcomes.addAll(ofJob);
-        out.printf("%-40s %6s  %s%n", job, time(took), counts(ofJob));
+        out.printf("%-40s %6s  %s%s%n", job, time(took), counts(ofJob), cpuTime(cpu));
         for (Outcome outcome : ofJob) {
             if (outcome.result() == Result.FAILED) {
                 failures.add("FAILED %s%n%s%n  again: %s%n  log:   %s".formatted(outcome.test(), excerpt(outcome.message()),
@@ -65,7 +67,7 @@ final class Report {
         if (failures.size() > FAILURES_MAX) {
             out.printf("%n%d more failures are in the logs.%n", failures.size() - FAILURES_MAX);
         }
-        out.printf("%n%s: %s%n", time(took), counts(outcomes));
+        out.printf("%n%s: %s%s%n", time(took), counts(outcomes), cpuTime(cpuOfAll));
         return failures.isEmpty();
     }
 
@@ -94,6 +96,10 @@ final class Report {
         long skipped = Result.SKIPPED.countIn(some);
         return "%d passed, %d failed%s".formatted(Result.PASSED.countIn(some), Result.FAILED.countIn(some),
                 skipped > 0 ? ", " + skipped + " skipped" : "");
+    }
+
+    private static String cpuTime(Duration cpu) {
+        return cpu.isZero() ? "" : " (CPU " + time(cpu) + ")";
     }
 
     private static String time(Duration took) {

@@ -11,7 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
-/// A file with the last result of each job, as lines of `JOB VERDICT SECONDS FINGERPRINT TIME PRODUCT [REASON]`.
+/// A file with the last result of each job, as lines of `JOB VERDICT SECONDS[/CPU_SECONDS] FINGERPRINT TIME PRODUCT [REASON]`.
 final class Results {
     /// A copy of one machine's results. It gives a new machine the durations, and says which tests have changed since.
     static final Path COMMITTED = Path.of(".ci", "results");
@@ -35,11 +35,12 @@ final class Results {
         }
     }
 
+    /// @param cpu         of the job and its nodes; zero if it is unknown
     /// @param fingerprint of the sources of the job's tests
     /// @param runBegan    is the same for all jobs of one run
     /// @param product     see [ProductCode]
     /// @param reason      why the job was skipped; otherwise empty
-    record Entry(Verdict verdict, Duration took, String fingerprint, Instant runBegan, String product, String reason) {}
+    record Entry(Verdict verdict, Duration took, Duration cpu, String fingerprint, Instant runBegan, String product, String reason) {}
 
     private Results() {}
 
@@ -49,7 +50,9 @@ final class Results {
             for (String line : Files.readAllLines(file)) {
                 String[] fields = line.split(" ", 7);
                 try {
-                    entries.put(fields[0], new Entry(Verdict.valueOf(fields[1]), Duration.ofSeconds(Long.parseLong(fields[2])), fields[3],
+                    String[] seconds = (fields[2] + "/0").split("/");
+                    entries.put(fields[0], new Entry(Verdict.valueOf(fields[1]), Duration.ofSeconds(Long.parseLong(seconds[0])),
+                            Duration.ofSeconds(Long.parseLong(seconds[1])), fields[3],
                             Instant.parse(fields[4]), fields.length > 5 ? fields[5] : "unknown", fields.length > 6 ? fields[6] : ""));
                 } catch (RuntimeException e) {
                     throw new IllegalArgumentException("%s has the unreadable line '%s': delete that line".formatted(file, line), e);
@@ -63,7 +66,8 @@ final class Results {
         Map<String, Entry> entries = read(file);
         entries.put(job, entry);
         var text = new StringBuilder();
-        entries.forEach((name, last) -> text.append("%s %s %s %s %s %s %s".formatted(name, last.verdict(), last.took().toSeconds(),
+        entries.forEach((name, last) -> text.append("%s %s %s %s %s %s %s".formatted(name, last.verdict(),
+                last.took().toSeconds() + (last.cpu().toSeconds() == 0 ? "" : "/" + last.cpu().toSeconds()),
                 last.fingerprint(), last.runBegan(), last.product(), last.reason()).strip()).append('\n'));
         Path next = Files.createTempFile(Files.createDirectories(file.getParent()), "results", null);
         Files.move(Files.writeString(next, text), file, StandardCopyOption.ATOMIC_MOVE);

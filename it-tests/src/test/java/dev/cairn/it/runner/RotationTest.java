@@ -38,7 +38,7 @@ class RotationTest {
     }
 
     private static Entry entry(Verdict verdict, String fingerprint, int run) {
-        return new Entry(verdict, Duration.ofMinutes(4), fingerprint, Instant.ofEpochSecond(run), "product",
+        return new Entry(verdict, Duration.ofMinutes(4), Duration.ofMinutes(run % 2), fingerprint, Instant.ofEpochSecond(run), "product",
                 verdict == Verdict.SKIPPED ? "needs root and /dev/fuse" : "");
     }
 

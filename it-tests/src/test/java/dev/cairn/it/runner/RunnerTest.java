@@ -88,7 +88,7 @@ class RunnerTest {
         var report = new Report(new PrintStream(printed, true, StandardCharsets.UTF_8));
         var failed = Outcome.parse(new Outcome(Result.FAILED, "ClusterTest#plays", "seed 17: lost\ta name\nstep 4").line());
         report.ended("node", List.of(new Outcome(Result.PASSED, "A#b", ""), failed), List.of("-Dcairn.seed=2", "-Dcairn.long=true"),
-                Path.of("node.log"), Duration.ofSeconds(3));
+                Path.of("node.log"), Duration.ofSeconds(3), Duration.ofSeconds(2));
         assertThat(report.finish(Duration.ofSeconds(65))).isFalse();
         assertThat(printed.toString(StandardCharsets.UTF_8)).endsWith("""
                 FAILED ClusterTest#plays
@@ -97,7 +97,7 @@ class RunnerTest {
                   again: ./test ClusterTest#plays -Dcairn.long=true -Dcairn.seed=17
                   log:   node.log
 
-                1m05s: 1 passed, 1 failed
+                1m05s: 1 passed, 1 failed (CPU 2s)
                 """);
     }
 }

@@ -86,7 +86,7 @@ final class Suite {
         for (Job job : waiting) {
             List<Outcome> outcomes = unfinished(job);
             if (!outcomes.isEmpty()) {
-                report.ended(job.name(), outcomes, List.of(), logs, Duration.ZERO);
+                report.ended(job.name(), outcomes, List.of(), logs, Duration.ZERO, Duration.ZERO);
             }
         }
     }
@@ -126,7 +126,7 @@ final class Suite {
         Duration took = Duration.between(jobBegan, Instant.now());
         List<Outcome> outcomes = Stream.concat(end.outcomes().stream().map(outcome -> options.skips().judge(job.name(), outcome)),
                 end.stopped() ? unfinished(job).stream() : Stream.empty()).toList();
-        report.ended(job.name(), outcomes, properties, log, took);
+        report.ended(job.name(), outcomes, properties, log, took, end.cpu());
         JUnitXml.write(log.resolveSibling("TEST-" + job.name() + ".xml"), job.name(), outcomes, took);
         // A pass with other properties must not clear a failure.
         boolean isUsual = job.searches() ? options.budget().isPresent() && properties.size() == 1 : properties.equals(job.properties());
@@ -134,7 +134,7 @@ final class Suite {
         if (isUsual && !options.selectsClasses() && hasOnlyKnownSkips(job, outcomes)) {
             String fingerprint = job.searches() ? properties.getFirst().substring(SEED.length())
                     : rotation.fingerprints().getOrDefault(job.name(), "0");
-            Results.put(Results.LOCAL, job.name(), new Results.Entry(verdict, took, fingerprint, began, product,
+            Results.put(Results.LOCAL, job.name(), new Results.Entry(verdict, took, end.cpu(), fingerprint, began, product,
                     verdict == Verdict.SKIPPED ? outcomes.getFirst().reason() : ""));
         }
         if (isUsual && !options.selectsClasses() && verdict == Verdict.PASSED) {
