@@ -2,6 +2,7 @@ package dev.cairn.it.runner;
 
 import dev.cairn.it.runner.Job.Kind;
 import dev.cairn.it.runner.Job.Part;
+import dev.cairn.it.runner.TestClass.SplitMethod;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -92,15 +93,19 @@ final class Plan {
             } else if (type.splitMethods().isEmpty()) {
                 jobs.add(job(type, jobName(type), selectors, Part.WHOLE));
             } else {
-                type.splitMethods().forEach(method ->
-                        jobs.add(job(type, ownName(type) + "." + method, List.of(type.name() + "#" + method), Part.WHOLE)));
+                type.splitMethods().forEach(method -> jobs.add(job(type, method)));
             }
         }
         return jobs;
     }
 
     private static Job job(TestClass type, String name, List<String> selectors, Part part) {
-        return new Job(type.module(), name, new ArrayList<>(selectors), part, List.of(), kind(type));
+        return new Job(type.module(), name, new ArrayList<>(selectors), part, List.of(), kind(type, type.splitMethods()));
+    }
+
+    private static Job job(TestClass type, SplitMethod method) {
+        return new Job(type.module(), ownName(type) + "." + method.name(), List.of(type.name() + "#" + method.name()), Part.WHOLE,
+                List.of(), kind(type, List.of(method)));
     }
 
     private static Job search(List<TestClass> classes, Options options) {
@@ -162,8 +167,8 @@ final class Plan {
         return type.module() + (slow ? ".slow" : "");
     }
 
-    private static Kind kind(TestClass type) {
-        if (type.tags().contains(EXCLUSIVE)) {
+    private static Kind kind(TestClass type, List<SplitMethod> methods) {
+        if (type.tags().contains(EXCLUSIVE) || methods.stream().anyMatch(method -> method.tags().contains(EXCLUSIVE))) {
             return Kind.EXCLUSIVE;
         }
         if (type.tags().contains(CLUSTER)) {

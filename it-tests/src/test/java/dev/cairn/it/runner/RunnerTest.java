@@ -3,7 +3,9 @@ package dev.cairn.it.runner;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.cairn.it.runner.Job.Kind;
 import dev.cairn.it.runner.Outcome.Result;
+import dev.cairn.it.runner.TestClass.SplitMethod;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
@@ -42,7 +44,8 @@ class RunnerTest {
     @Test
     void the_quick_and_the_slow_jobs_together_are_all_jobs() {
         var classes = List.of(new TestClass("node", "a.MixedTest", Set.of(), true, List.of(), 0),
-                new TestClass("node", "a.LongTest", Set.of("slow", "split"), true, List.of("one", "two"), 0));
+                new TestClass("node", "a.LongTest", Set.of("slow", "split"), true,
+                        List.of(new SplitMethod("one", Set.of()), new SplitMethod("two", Set.of())), 0));
         assertThat(Plan.of(classes, Options.parse("all", "node"))).map(job -> job.part() + " " + job.selectors())
                 .containsExactly("QUICK [a.MixedTest]", "SLOW [a.MixedTest]", "WHOLE [a.LongTest#one]", "WHOLE [a.LongTest#two]");
         assertThat(Plan.of(classes, Options.parse())).extracting(Job::name).containsExactly("node");
@@ -50,6 +53,14 @@ class RunnerTest {
                 .containsExactly("node.MixedTest.slow", "node.LongTest.one", "node.LongTest.two");
         assertThat(Plan.of(classes, Options.parse("all", "node.LongTest.two"))).hasSize(1);
         assertThatThrownBy(() -> selected("all", "node.Long")).hasMessage("no job is called node.Long");
+    }
+
+    @Test
+    void an_exclusive_method_makes_only_the_jobs_exclusive_that_run_it() {
+        var classes = List.of(new TestClass("node", "a.LongTest", Set.of("slow", "split", "cluster"), true,
+                List.of(new SplitMethod("timed", Set.of("exclusive")), new SplitMethod("untimed", Set.of())), 0));
+        assertThat(Plan.of(classes, Options.parse("all", "node"))).extracting(Job::kind).containsExactly(Kind.EXCLUSIVE, Kind.CLUSTER);
+        assertThat(Plan.of(classes, Options.parse("LongTest"))).extracting(Job::kind).containsExactly(Kind.EXCLUSIVE);
     }
 
     @Test

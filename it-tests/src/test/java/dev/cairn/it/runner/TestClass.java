@@ -1,11 +1,12 @@
 package dev.cairn.it.runner;
 
 import java.io.IOException;
-import java.lang.reflect.Method;
+import java.lang.reflect.AnnotatedElement;
 import java.lang.reflect.Modifier;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -23,7 +24,10 @@ import org.junit.platform.commons.support.HierarchyTraversalMode;
 /// @param hasSlowTests whether the class or something in it is tagged `slow`
 /// @param splitMethods the tests of a class that is tagged `split`, each of which is a job
 /// @param fingerprint  of the source, and of the scripts that it names
-record TestClass(String module, String name, Set<String> tags, boolean hasSlowTests, List<String> splitMethods, long fingerprint) {
+record TestClass(String module, String name, Set<String> tags, boolean hasSlowTests, List<SplitMethod> splitMethods, long fingerprint) {
+    /// @param tags those of the method itself
+    record SplitMethod(String name, Set<String> tags) {}
+
     static List<TestClass> findAll(Path root) throws IOException, ClassNotFoundException {
         List<TestClass> classes = new ArrayList<>();
         for (String module : Pattern.compile("<module>(.*)</module>").matcher(Files.readString(root.resolve("pom.xml"))).results()
@@ -48,11 +52,11 @@ record TestClass(String module, String name, Set<String> tags, boolean hasSlowTe
     }
 
     private static TestClass of(String module, Class<?> type, String source, List<Path> scripts) throws IOException {
-        Set<String> tags = AnnotationSupport.findRepeatableAnnotations(type, Tag.class).stream().map(Tag::value)
-                .collect(Collectors.toSet());
-        List<String> methods = !tags.contains("split") ? List.of()
+        Set<String> tags = tagsOf(type);
+        List<SplitMethod> methods = !tags.contains("split") ? List.of()
                 : AnnotationSupport.findAnnotatedMethods(type, Testable.class, HierarchyTraversalMode.TOP_DOWN).stream()
-                        .map(Method::getName).distinct().sorted().toList();
+                        .map(method -> new SplitMethod(method.getName(), tagsOf(method))).distinct()
+                        .sorted(Comparator.comparing(SplitMethod::name)).toList();
         var ofScripts = new CRC32();
         for (Path script : scripts) {
             if (source.contains(script.getFileName().toString())) {
@@ -61,6 +65,10 @@ record TestClass(String module, String name, Set<String> tags, boolean hasSlowTe
         }
         return new TestClass(module, type.getName(), tags, tags.contains(Plan.SLOW) || source.contains("Tag(\"slow\")"), methods,
                 source.hashCode() + ofScripts.getValue());
+    }
+
+    private static Set<String> tagsOf(AnnotatedElement element) {
+        return AnnotationSupport.findRepeatableAnnotations(element, Tag.class).stream().map(Tag::value).collect(Collectors.toSet());
     }
 
     private static List<Path> files(Path directory, String namePattern) throws IOException {
