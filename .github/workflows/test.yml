@@ -1,5 +1,6 @@
-# Every change runs all tests in five shards, and builds the packages and the image, on x86-64 and on arm64.
-# Every night searches new seeds for an hour, and emulates an arm64 kernel with larger pages than the runners have.
+# Every change runs `./test all` in five shards, and builds the packages and the image, on x86-64 and on arm64.
+# Every night searches new seeds for an hour, and runs the rolling upgrades from all releases. It also emulates an arm64 kernel
+# with larger pages than the runners have.
 name: test
 
 on:
@@ -28,7 +29,7 @@ jobs:
         # The tests of the newest FUSE features skip before Linux 6.18, and a skip fails the run.
         runner: [ubuntu-26.04, ubuntu-26.04-arm]
         words: >-
-          ${{ fromJSON(github.event_name == 'schedule' && '["search 60"]'
+          ${{ fromJSON(github.event_name == 'schedule' && '["search 60", "all RollingUpgradeTest"]'
           || '["all --shard 1/5", "all --shard 2/5", "all --shard 3/5", "all --shard 4/5", "all --shard 5/5"]') }}
     steps:
       - uses: actions/checkout@v5

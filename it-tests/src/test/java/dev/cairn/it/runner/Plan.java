@@ -23,6 +23,7 @@ final class Plan {
     private static final String FEWER_NAMES = "-Dcairn.posix.names=6000";
     /// These classes share one volume.
     private static final String POSIX = "dev.cairn.it.posix.";
+    private static final Pattern OLD_ROLLING_UPGRADE = Pattern.compile("it-tests\\.RollingUpgradeTest\\.\\w+FromVersion0[1-6]\\D*");
 
     private Plan() {}
 
@@ -57,6 +58,11 @@ final class Plan {
             plan.add(search(classes, options));
         }
         return plan;
+    }
+
+    /// The rolling upgrades from versions 0.1 to 0.6 run only by name, or in their turn within a budget.
+    static boolean leavesOut(Job job, Options options) {
+        return options.names().isEmpty() && options.budget().isEmpty() && OLD_ROLLING_UPGRADE.matcher(job.name()).matches();
     }
 
     static Map<String, String> fingerprints(List<Job> jobs, List<TestClass> classes) {

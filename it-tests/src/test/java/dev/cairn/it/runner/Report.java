@@ -23,6 +23,7 @@ final class Report {
     private final List<Outcome> outcomes = new ArrayList<>();
     private final List<String> failures = new ArrayList<>();
     private final List<String> deferred = new ArrayList<>();
+    private final List<String> leftOut = new ArrayList<>();
     private final List<String> grown = new ArrayList<>();
     private Duration cpuOfAll = Duration.ZERO;
 
@@ -53,12 +54,17 @@ final class Report {
         deferred.add(job);
     }
 
+    synchronized void leftOut(String job) {
+        leftOut.add(job);
+    }
+
     /// @return whether nothing has failed
     synchronized boolean finish(Duration took) {
         Map<String, Long> reasons = outcomes.stream().filter(outcome -> outcome.result() == Result.SKIPPED)
                 .collect(Collectors.groupingBy(Outcome::reason, TreeMap::new, Collectors.counting()));
         reasons.forEach((reason, count) -> out.printf("skipped %d: %s%n", count, shortened(reason)));
         grown.forEach(line -> out.printf("grown by half: %s%n", line));
+        leftOut.forEach(job -> out.printf("left out: ./test all %s%n", job));
         if (!deferred.isEmpty()) {
             out.printf("%nThe budget had no room for %d jobs, which are deferred to the next run. This command runs them now:%n"
                     + "  ./test all %s%n", deferred.size(), deferred.stream().sorted().collect(Collectors.joining(" \\\n    ")));

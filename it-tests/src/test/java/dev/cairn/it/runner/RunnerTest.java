@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
+import java.util.function.Function;
 import javax.xml.xpath.XPathFactory;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -61,6 +62,17 @@ class RunnerTest {
                 List.of(new SplitMethod("timed", Set.of("exclusive")), new SplitMethod("untimed", Set.of())), 0));
         assertThat(Plan.of(classes, Options.parse("all", "node"))).extracting(Job::kind).containsExactly(Kind.EXCLUSIVE, Kind.CLUSTER);
         assertThat(Plan.of(classes, Options.parse("LongTest"))).extracting(Job::kind).containsExactly(Kind.EXCLUSIVE);
+    }
+
+    @Test
+    void the_oldest_rolling_upgrades_run_only_by_name_or_within_a_budget() throws Exception {
+        var classes = TestClass.findIn(Path.of(".."), "it-tests");
+        Function<Options, List<String>> rolling = options -> Plan.of(classes, options).stream().filter(job -> !Plan.leavesOut(job, options))
+                .map(Job::name).filter(name -> name.contains("RollingUpgradeTest")).map(name -> name.replaceFirst(".*From", "")).toList();
+        assertThat(rolling.apply(Options.parse("all")))
+                .containsExactly("TheLastReleaseKeepTheirMounts", "Version07KeepTheirMounts", "Version08KeepTheirMounts");
+        assertThat(rolling.apply(Options.parse("all", "RollingUpgradeTest"))).hasSize(10);
+        assertThat(rolling.apply(Options.parse("slow", "--budget", "50"))).hasSize(10);
     }
 
     @Test

@@ -14,6 +14,7 @@ import java.util.Optional;
 import java.util.SplittableRandom;
 import java.util.concurrent.ExecutorCompletionService;
 import java.util.concurrent.Executors;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /// Runs the jobs of a [Plan] in [Lanes], from the root of a built source tree.
@@ -27,6 +28,7 @@ final class Suite {
     private final Options options;
     private final Rotation rotation;
     private final List<Job> jobs;
+    private final List<Job> leftOut;
     private final JobProcess processes;
 
     private Suite(Options options) throws Exception {
@@ -34,8 +36,11 @@ final class Suite {
         List<TestClass> classes = TestClass.findAll(Path.of(""));
         List<Job> plan = Plan.of(classes, options);
         rotation = new Rotation(Results.read(Results.COMMITTED), Results.read(Results.LOCAL), Plan.fingerprints(plan, classes));
-        List<Job> shard = rotation.shard(plan, options.shard()).stream()
-                .filter(job -> !options.onlyPending() || rotation.whyPending(job, product).isPresent()).toList();
+        Predicate<Job> wanted = job -> !options.onlyPending() || rotation.whyPending(job, product).isPresent();
+        leftOut = plan.stream().filter(job -> Plan.leavesOut(job, options)).filter(wanted).toList();
+        leftOut.forEach(job -> report.leftOut(job.name()));
+        List<Job> shard = rotation.shard(plan.stream().filter(job -> !Plan.leavesOut(job, options)).toList(), options.shard()).stream()
+                .filter(wanted).toList();
         jobs = options.budget().isPresent() ? rotation.mostUrgentFirst(shard, options.properties().hashCode()) : shard;
         processes = new JobProcess(options);
     }
@@ -50,8 +55,10 @@ final class Suite {
             return;
         }
         if (suite.options.onlyLists()) {
-            suite.jobs.stream().sorted(Comparator.comparing(Job::name)).forEach(job -> System.out.printf("%-60s %s%n", job.name(),
-                    suite.rotation.whyPending(job, suite.product).orElse("has passed")));
+            Stream.concat(suite.jobs.stream(), suite.leftOut.stream()).sorted(Comparator.comparing(Job::name))
+                    .forEach(job -> System.out.printf("%-60s %s%s%n", job.name(),
+                            suite.rotation.whyPending(job, suite.product).orElse("has passed"),
+                            suite.leftOut.contains(job) ? " (left out unless it is named)" : ""));
             return;
         }
         // Ctrl-C reaches the whole process group, but kill(1) reaches only this process.
