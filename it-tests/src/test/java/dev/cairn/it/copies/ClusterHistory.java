@@ -361,7 +361,9 @@ class ClusterHistory extends World {
         IntStream.range(0, (int) (device(rotten).getEndByte() / Block.CELL_BYTES))
                 .filter(cell -> rotten.cached[cell] != 0 && archived.contains(rotten.cached[cell])).forEach(rotten::rot);
         toGarble.add(chosen);
-        commands.manage(machines.getFirst(), ManageCopies.newBuilder().addRemove(device(partner).getNr()));
+        var removal = ManageCopies.newBuilder().addRemove(device(partner).getNr());
+        // The server refuses the order while a slow disk is out, and the operator then repeats it.
+        await("the removal is refused", () -> device(partner) == null || commands.manage(machines.getFirst(), removal).isPresent());
         meanwhile.run();
         if (oneIn(2)) {
             time.sleep(upTo(5 * SECOND));
