@@ -62,7 +62,8 @@ final class MountedFiles {
         @Override
         public void recordDigest(Runnable progress) throws IOException {
             if (!volume.isSnapshot() && Digests.isWorthReading(file.size(), file.onlineBlocks(), file.offlineBlocks())) {
-                var digest = FileDigest.compute(fd, file.size(), progress);
+                // A write that has filled the device waits for this copy, so the copy must not wait for that write.
+                var digest = FileDigest.compute(fd, file.size(), false, progress);
                 requireNothingLost();
                 if (digest.isPresent()) {
                     FileDigest.record(fd, volume.root, file.version(), digest.get());

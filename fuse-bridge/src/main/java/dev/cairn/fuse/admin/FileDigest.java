@@ -21,17 +21,17 @@ public final class FileDigest {
 
     /// Reads the first `size` bytes. Empty when the file ends earlier: it has become shorter, or a write that extends it has not returned.
     ///
-    /// Holes are hashed as zeros, but not read.
-    ///
+    /// @param skipsHoles whether holes are hashed as zeros without being read. Finding them waits for a write(2) that is under way,
+    ///                   because lseek(2) takes the inode's lock
     /// @param progress runs after each step
-    public static Optional<ByteString> compute(int fd, long size, Runnable progress) throws IOException {
+    public static Optional<ByteString> compute(int fd, long size, boolean skipsHoles, Runnable progress) throws IOException {
         var digest = Digests.sha256();
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(Math.min(size, READ_BYTES), Sizes.BLOCK_BYTES);
             var seeker = new DataSeeker(fd, size);
             long offset = 0;
             while (offset < size) {
-                long holeEnd = seeker.skipHole(offset);
+                long holeEnd = skipsHoles ? seeker.skipHole(offset) : offset;
                 if (holeEnd > offset) buffer.fill((byte) 0);
                 for (; offset < holeEnd; offset = Math.min(holeEnd, offset + READ_BYTES)) {
                     digest.update(buffer.asSlice(0, Math.min(READ_BYTES, holeEnd - offset)).asByteBuffer());

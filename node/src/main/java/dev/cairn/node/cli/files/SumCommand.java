@@ -38,7 +38,8 @@ final class SumCommand extends EachFileCommand {
             var before = look(fd, file);
             var known = before.getSha256();
             boolean read = check || known.isEmpty();
-            var sum = read ? FileDigest.compute(fd, before.getSize(), () -> {}).orElseThrow(() -> new IOException(CHANGED)) : known;
+            var sum = read ? FileDigest.compute(fd, before.getSize(), true, () -> {}).orElseThrow(() -> new IOException(CHANGED))
+                    : known;
             if (read && look(fd, file).getDataVersion() != before.getDataVersion()) throw new IOException(CHANGED);
             if (known.isEmpty() && before.getSize() > 0) FileDigest.record(fd, file, before.getDataVersion(), sum);
             report(file, sum, known, read);
