@@ -52,6 +52,18 @@ class ManualTest {
     }
 
     @Test
+    void at_most_ten_pages_lead_to_a_production_site_and_each_ends_with_the_next() throws IOException {
+        List<Path> steps = Pattern.compile("(?m)^\\d+\\. \\[[^]]+]\\(([^)]+)\\)").matcher(Files.readString(ROOT.resolve("README.md")))
+                .results().map(step -> ROOT.resolve(step.group(1))).toList();
+        assertThat(steps).hasSizeBetween(2, 10).endsWith(ROOT.resolve("docs/getting-started/production.md"));
+        for (int step = 1; step < steps.size(); step++) {
+            Path page = steps.get(step - 1);
+            assertThat(Files.readAllLines(page).getLast()).as("the last line of %s", page)
+                    .startsWith("Next: ").contains("](" + page.getParent().relativize(steps.get(step)) + ")");
+        }
+    }
+
+    @Test
     void a_test_runs_every_command_of_the_recovery_page() throws IOException {
         var taken = found(Pattern.compile("RecoveryPage\\.\\w+\\((?:\\w+, )?\"(cairn [^\"]+)\""), "it-tests/.*Test\\.java");
         assertThat(taken).isNotEmpty().hasSameElementsAs(RecoveryPage.lines());
