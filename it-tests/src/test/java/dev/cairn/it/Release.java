@@ -16,10 +16,12 @@ enum Release {
     V0_8("10fee5dc", 4),
     V0_9("be6594c9", 4);
 
-    /// A commit never changes, so all clones of this user share one build of it.
+    /// A commit never changes, so all clones of this user share one build of it. The AOT caches take longer to record than they save
+    /// in one test, so the test that builds a release leaves them to the next one. They are valid for one version of Java.
     private static final String BUILD = """
             kept=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tests/$2
             mkdir -p "$kept"
+            [ -f "$kept/cairn-node.jar" ] && wants_caches=$3 || wants_caches=false
             exec 9<"$kept"
             flock 9
             if [ ! -f "$kept/cairn-node.jar" ]; then
@@ -32,6 +34,12 @@ enum Release {
                 "$1/mvnw" -q -B -DskipTests -Dcairn.aot.skip -pl node -am package >&2
                 mv cairn node/target/cairn-node.jar "$kept"
                 rm -rf "$kept/source"
+            fi
+            if $wants_caches && [ ! -e "$kept/prepared-for-$4" ]; then
+                rm -f "$kept"/prepared-for-* "$kept"/*.aot
+                # The tests' own options switch the verifier off, and a JVM that verifies would refuse such a cache.
+                CAIRN_JAR= CAIRN_HEAP="1g -XX:TieredStopAtLevel=1" "$kept/cairn" prepare >&2 9<&-
+                : >"$kept/prepared-for-$4"
             fi
             echo "$kept/cairn"
             """;
@@ -48,6 +56,12 @@ enum Release {
     /// Fails the test when the release does not build.
     Path launcher() {
         return Path.of(TestVolume.run(Duration.ofMinutes(10), Map.of("JAVA_HOME", System.getProperty("java.home")), "bash", "-euc", BUILD,
-                "build", TestVolume.repositoryRoot().toString(), commit).orFail().out().strip());
+                "build", TestVolume.repositoryRoot().toString(), commit, String.valueOf(runsOften()), Runtime.version().toString())
+                .orFail().out().strip());
+    }
+
+    /// Whether every `./test all` starts nodes of this release.
+    private boolean runsOften() {
+        return this == V0_4 || compareTo(V0_7) >= 0;
     }
 }
