@@ -2,10 +2,17 @@
 # upgrade-and-reboot.sh REPOSITORY DIR OLD: three machines with the launcher and the JAR in OLD are upgraded, and then rebooted, in turn
 # and under writers. See BootTest.
 set -eEu
-W=$2 SHARED=("$("$1/cairn" java-home)")
+W=$2 SHARED=("$("$1/cairn" java-home)" "$1" "$3")
 . "$(dirname "$0")/hosts.sh"
 trap 'echo "line $LINENO has failed"; tail -n 30 "$W"/?/root/state/node.log "$W"/?/var/log/units' ERR
 step() { echo "== $SECONDS s: $*"; }
+quick_start='-XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining'
+
+# The AOT caches shorten every start. They are valid only for a JAR with the same modification time.
+install_version() {    # HOST LAUNCHER JAR
+    install -pD -t "$W/$1/opt/cairn" "$2" "$3"
+    ln -sf "${3%.jar}".{aot,command.aot} "$W/$1/opt/cairn"
+}
 
 # Holds one locked descriptor, ends at its first error, and notes each durable record outside the volume.
 start_writer() {    # HOST
@@ -13,7 +20,7 @@ start_writer() {    # HOST
 cd /archive
 exec 3>>"$HOSTNAME"
 flock 3
-while sleep 0.5; do
+while sleep 1; do
     record=$EPOCHREALTIME
     echo "$record" >&3
     sync /proc/self/fd/3
@@ -37,8 +44,8 @@ step "the old version starts"
 boot a b c
 join=
 for host in a b c; do
-    install -D -t "$W/$host/opt/cairn" "$3/cairn" "$3/cairn-node.jar"
-    echo "PATH=/opt/cairn:\$PATH JAVA_HOME=${SHARED[0]@Q} JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1" >"$W/$host/etc/environment"
+    install_version $host "$3/cairn" "$3/cairn-node.jar"
+    echo "PATH=/opt/cairn:\$PATH JAVA_HOME=${SHARED[0]@Q} JAVA_TOOL_OPTIONS=${quick_start@Q}" >"$W/$host/etc/environment"
     on $host "cairn up --state /root/state --data-size 1G --at-boot --listen $(address $host) $join /archive" >"$W/up.out"
     join=$(grep -o -- '--join [^ ]*' "$W/up.out")
     : >"$W/$host/root/durable"
@@ -48,7 +55,7 @@ all_write
 
 for host in a b c; do
     step "$host is upgraded"
-    install -t "$W/$host/opt/cairn" "$1/cairn" "$1/node/target/cairn-node.jar"
+    install_version $host "$1/cairn" "$1/node/target/cairn-node.jar"
     on $host 'systemctl reload cairn-archive'
     grep 'restarted with version .* stayed mounted' "$W/$host/var/log/units"
     all_write
@@ -58,7 +65,8 @@ for host in a b c; do
 done
 
 for host in a b c; do
-    await on $host 'cairn status | grep "survives *any one machine"'
+    # Each try starts a JVM, which takes CPU time from the repair.
+    await on $host 'cairn status | grep "survives *any one machine" || { sleep 2; false; }'
     step "$host reboots"
     shut_down $host
     await_off $host
