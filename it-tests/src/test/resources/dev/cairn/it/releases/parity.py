@@ -1,19 +1,14 @@
 """The life of volumes with 4+2: parity.py LAUNCHER SCRATCH SCENARIO LAUNCHER_OF_0.4 PORT
 
 The caller limits the time, and ends the nodes and mounts below SCRATCH."""
-import errno, glob, json, os, random, re, shutil, signal, subprocess, sys, time
+import errno, glob, json, os, random, re, shutil, signal, subprocess, sys
 
 sys.dont_write_bytecode = True
-from scenarios import NEW, ask, cairn, fails, read, run, same, until
+from scenarios import NEW, ask, cairn, fails, read, run, same, say, until
 
 OLD, PORT = ['env', '-u', 'CAIRN_JAR', sys.argv[4]], sys.argv[5]
 BLOCK = 4096
-BEGAN = time.monotonic()
 randbytes = random.Random(1).randbytes
-
-
-def say(text):
-    print(f'{time.monotonic() - BEGAN:4.0f} s: {text}', flush=True)
 
 
 def new_disk(name, size):

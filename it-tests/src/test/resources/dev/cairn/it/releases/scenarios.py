@@ -5,7 +5,12 @@ import concurrent.futures, contextlib, errno, fcntl, glob, gzip, json, os, re, s
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 NEW = [sys.argv[1]]
+BEGAN = time.monotonic()
 os.chdir(sys.argv[2])
+
+
+def say(text):
+    print(f'{time.monotonic() - BEGAN:4.0f} s: {text}', flush=True)
 
 
 def run(*command, code=0):
@@ -415,6 +420,7 @@ class Writer(threading.Thread):
     def __init__(self, slot):
         super().__init__(daemon=True)
         self.slot, self.count, self.longest, self.failure, self.turn = slot, 0, 0, None, threading.Lock()
+        self.goal = 0
         self.start()
 
     def run(self):
@@ -425,7 +431,9 @@ class Writer(threading.Thread):
                     write(f'm{self.slot}/{self.slot}-{self.count}', str(self.count) * 3000)
                     self.longest = max(self.longest, time.monotonic() - began)
                     self.count += 1
-                time.sleep(0.5)
+                # Each file moves the directory's lock and commits, which costs the nodes much CPU time.
+                # Every restart takes longer than this pause, so it always meets a write.
+                time.sleep(0.1 if self.count < self.goal else 1)
         except OSError as failure:
             self.failure = failure
 
@@ -468,10 +476,11 @@ def rolling(old_launcher, old_format, layout, goes_back, keeps_mounts, port):
     def step(what):
         yield
         for writer in writers:
-            goal = writer.count + 3
-            until('writes after ' + what, lambda: writer.count >= goal or writer.failure)
+            writer.goal = writer.count + 3
+        for writer in writers:
+            until('writes after ' + what, lambda: writer.count >= writer.goal or writer.failure)
             same(writer.failure, None)
-        print(f'{what}: longest pause {max(writer.longest for writer in writers):.1f} s', flush=True)
+        say(f'{what}: longest pause {max(writer.longest for writer in writers):.1f} s')
         for writer in writers:
             writer.longest = 0
 
@@ -527,7 +536,7 @@ def rolling(old_launcher, old_format, layout, goes_back, keeps_mounts, port):
     cairn('check', 'm0')
     if old_format < 4:
         assert 'use a newer Cairn' in run(*old, 'check', 'meta.img', 'data.img', code=1)
-    print(sum(writer.count for writer in writers), 'files were synced, and read on another mount')
+    say(f'{sum(writer.count for writer in writers)} files were synced, and read on another mount')
 
 
 if __name__ == '__main__':
