@@ -27,6 +27,7 @@ class FollowedChangesTest {
     @BeforeEach
     void mount() throws Exception {
         sites = new TwoSites(directory);
+        sites.grantNoSnapshotLeases();
     }
 
     @AfterEach

@@ -26,6 +26,7 @@ class MirrorFailureTest {
     @BeforeEach
     void start(@TempDir Path directory) throws Exception {
         sites = new TwoSites(directory);
+        sites.grantNoSnapshotLeases();
         mirror = sites.target.resolve("copy");
         sites.shell("mkdir source/photos; for n in $(seq 5); do echo $n >source/photos/$n; done; head -c 4M /dev/urandom >source/large");
     }
@@ -140,7 +141,6 @@ class MirrorFailureTest {
 
     @Test
     void a_promotion_and_its_dry_run_are_refused_if_the_volume_can_make_no_snapshot() throws IOException {
-        sites.grantNoSnapshotLeases();
         var earlier = pull().getSnapshot();
         sites.shell("echo new >source/photos/1");
         pull();

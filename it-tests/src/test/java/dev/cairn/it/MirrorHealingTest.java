@@ -29,6 +29,7 @@ class MirrorHealingTest {
     @BeforeEach
     void start(@TempDir Path directory) throws Exception {
         sites = new TwoSites(directory);
+        sites.grantNoSnapshotLeases();
         mirror = sites.target.resolve("copy");
     }
 

@@ -34,6 +34,7 @@ class MirrorTest {
     @BeforeEach
     void start(@TempDir Path directory) throws Exception {
         sites = new TwoSites(directory);
+        sites.grantNoSnapshotLeases();
         mirror = sites.target.resolve("copy");
         sites.shell("mkdir source/photos; for n in $(seq 20); do echo $n >source/photos/$n; done; head -c 4M /dev/urandom >source/large");
     }

@@ -60,7 +60,7 @@ final class TwoSites implements AutoCloseable {
         return mount;
     }
 
-    /// A pull then does not wait for the leases on the snapshots that it deletes.
+    /// A pull then does not wait for the leases on the snapshots that it deletes. [MirrorHistoryTest] pulls with leases.
     void grantNoSnapshotLeases() {
         volumes.forEach(mounts -> mounts.volume.grantsSnapshotLeases = false);
     }
