@@ -7,7 +7,8 @@ import java.util.List;
 /// @param name       is unique in a plan, and is also the name of the log
 /// @param selectors  full names of classes, each perhaps with `#` and a pattern for its methods
 /// @param properties `-D` arguments that only this job has
-record Job(String module, String name, List<String> selectors, Part part, List<String> properties, Kind kind) {
+/// @param optimised  whether the JVM has the optimising compiler
+record Job(String module, String name, List<String> selectors, Part part, List<String> properties, Kind kind, boolean optimised) {
     enum Kind {
         /// It changes or measures the whole machine, so only one deterministic job may run beside it.
         EXCLUSIVE,
@@ -27,6 +28,10 @@ record Job(String module, String name, List<String> selectors, Part part, List<S
     static final Job LINT = new Job(".", "lint", List.of(), Part.WHOLE, List.of(), Kind.DETERMINISTIC);
     /// The training run mounts volumes, and later nodes start faster for it.
     static final Job CACHES = new Job(".", "caches", List.of(), Part.WHOLE, List.of(), Kind.EXCLUSIVE);
+
+    Job(String module, String name, List<String> selectors, Part part, List<String> properties, Kind kind) {
+        this(module, name, selectors, part, properties, kind, false);
+    }
 
     boolean searches() {
         return name.equals(SEARCH);

@@ -128,6 +128,9 @@ final class JobProcess {
         if (!options.sets("cairn.long") && (!job.searches() || options.search().toMinutes() < 10)) {
             command.add("@" + Path.of("it-tests", "quick-jvm-options").toAbsolutePath());
         }
+        if (job.optimised()) {
+            command.add("-XX:TieredStopAtLevel=4");
+        }
         if (job.searches() || (job.kind() == Kind.DETERMINISTIC && !job.name().equals(job.module()) && !options.sets("cairn.long"))) {
             // With one carrier thread, a history's fibers hand over without waking a thread.
             command.add("-Djdk.virtualThreadScheduler.parallelism=1");

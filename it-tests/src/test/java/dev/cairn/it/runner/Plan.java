@@ -19,6 +19,8 @@ final class Plan {
     private static final String BACKGROUND = "background";
     /// The tag of classes whose mounts live in the JVM of the test.
     private static final String EMBEDDED = "embedded";
+    /// The tag of classes whose slow tests encrypt gigabytes, or compute for minutes. The optimising compiler slows shorter jobs down.
+    private static final String OPTIMISED = "optimised";
     private static final String WHOLE_SYSTEM = "it-tests";
     private static final String FEWER_NAMES = "-Dcairn.posix.names=6000";
     /// These classes share one volume.
@@ -106,7 +108,8 @@ final class Plan {
     }
 
     private static Job job(TestClass type, String name, List<String> selectors, Part part) {
-        return new Job(type.module(), name, new ArrayList<>(selectors), part, List.of(), kind(type, type.splitMethods()));
+        return new Job(type.module(), name, new ArrayList<>(selectors), part, List.of(), kind(type, type.splitMethods()),
+                part != Part.QUICK && type.tags().contains(OPTIMISED));
     }
 
     private static Job job(TestClass type, SplitMethod method) {

@@ -76,6 +76,13 @@ class RunnerTest {
     }
 
     @Test
+    void only_the_slow_tests_of_a_tagged_class_get_the_optimising_compiler() {
+        var classes = List.of(type("tier", "a.CipherTest", "optimised"), type("tier", "a.RealTest", "slow"));
+        assertThat(Plan.of(classes, Options.parse("all"))).filteredOn(Job::optimised).extracting(Job::name)
+                .containsExactly("tier.CipherTest.slow");
+    }
+
+    @Test
     void a_search_takes_minutes_and_names_and_looks_into_slow_classes_too() {
         assertThat(Options.parse("search", "0.5").search()).hasSeconds(30);
         assertThat(Options.parse("search", "node").search()).hasMinutes(5);

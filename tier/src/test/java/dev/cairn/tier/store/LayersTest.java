@@ -40,6 +40,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /// Encryption and compression over a directory, where a test can see and change every stored byte.
+@Tag("optimised")
 class LayersTest {
     private static final String KEY = "files/7/1.1";
     private static final int SEGMENT = Keyring.SEGMENT_BYTES;
