@@ -2,35 +2,28 @@ package dev.cairn.trees.mirror;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import dev.cairn.linux.HeldFile;
-import dev.cairn.linux.ProcFiles;
 import dev.cairn.proto.MirrorFrame;
 import dev.cairn.proto.MirrorMoment;
 import dev.cairn.proto.MirrorPulled;
-import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.UnreadableFile;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Reason;
-import dev.cairn.transaction.SnapshotKind;
-import dev.cairn.trees.tree.TreePaths;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
 /// Brings a mirror to a new snapshot of its source.
+///
+/// [#attempt] has the steps of one connection. [PullRequest] decides what the source lists, and [MirrorRegistration] records the options.
 @NullMarked
 public final class Pull {
-    private static final MirrorRecord DEFAULTS =
-            MirrorRecord.newBuilder().setWarnAfterSec(Duration.ofDays(1).toSeconds()).setKeepLast(24).setKeepDaily(30).build();
     /// A pull that meets unreadable files begins again without them. A tier that comes and goes must not keep it busy for ever.
     private static final int ATTEMPTS_MAX = 3;
     /// Version 0.7 sends no keepalives, and is silent while it compares two snapshots or waits for a tier.
@@ -41,11 +34,32 @@ public final class Pull {
     public record Options(SourceAddress source, @Nullable String name, boolean resync, boolean skipsUnreadable,
             @Nullable Duration warnAfter, @Nullable Integer keepLast, @Nullable Integer keepDaily) {}
 
+    private enum Outcome {
+        COMPLETE,
+        /// The fetch has failed, and files of an abandoned plan may have been the cause. They are gone now.
+        LEFTOVERS_REMOVED,
+        /// The source cannot read some files, and the next attempt asks it to leave them out.
+        MORE_TO_SKIP
+    }
+
+    private record Connection(WatchedLink link, FrameReader in, FrameWriter out) {}
+
+    /// What the pull still reads from the source after it has made its snapshot.
+    ///
+    /// @param damagedFiles the inodes that the mirror's volume cannot read
+    /// @param isCompared   false while the mirror may have wrong bytes from version 0.7: see [RollingComparison]
+    private record FollowUp(List<Long> damagedFiles, boolean isCompared) {
+        boolean isEmpty() {
+            return damagedFiles.isEmpty() && isCompared;
+        }
+    }
+
     private final MirrorTarget target;
     private final MirrorVolume volume;
     private final Options options;
     private final PullObserver observer;
     private final MirrorPulled.Builder result = MirrorPulled.newBuilder();
+    private final MirrorRegistration registration;
     private final ForeignChanges foreign;
     private final FormerFiles formerFiles;
     private final long beganNanos = System.nanoTime();
@@ -58,6 +72,7 @@ public final class Pull {
         this.options = options;
         this.observer = observer;
         volume = target.volume;
+        registration = new MirrorRegistration(target, options);
         foreign = new ForeignChanges(target);
         formerFiles = new FormerFiles(target, observer);
     }
@@ -75,30 +90,17 @@ public final class Pull {
     }
 
     public MirrorPulled run(SourceLink.Dialer dialer) throws IOException {
-        // Fewer snapshots may be the operator's answer to a full volume. A promoted mirror keeps all.
-        if (!MirrorPhases.isPromoting(target.record()) && !MirrorPhases.isPromoted(target.record()) && namesThisMirror()) {
+        if (mayExpireFirst()) {
             expire();
         }
-        if (start() == MirrorPhases.PullStart.FINISH_PLAN) {
-            try {
-                StoredPlan.finish(target, observer, RESYNC);
-            } catch (StoredPlan.Failure e) {
-                observer.note("the last pull cannot be finished, so a new one replaces it: " + Reason.of(e));
-            }
-        }
+        finishStoredPlan();
         requireKnownContents();
         skippable = options.skipsUnreadable ? target.record().getHeld().getSkippedList() : List.of();
-        boolean isDone = false;
-        for (int attempt = 1; !isDone; attempt++) {
-            try (var link = new WatchedLink(dialer.connect())) {
-                var in = new FrameReader(link.input());
-                in.onLongWait(() -> observer.note("the source answers, but has sent nothing for a minute: 'cairn status' there shows "
-                        + "whether it waits for a tier or for free space"));
-                var out = new FrameWriter(link.output());
-                isDone = pull(link, in, out, options.skipsUnreadable && attempt < ATTEMPTS_MAX);
-                result.setReceivedBytes(result.getReceivedBytes() + in.bytes()).setSentBytes(result.getSentBytes() + out.bytes());
-            }
-        }
+        Outcome outcome;
+        int attemptNr = 0;
+        do {
+            outcome = connectAndAttempt(dialer, ++attemptNr);
+        } while (outcome != Outcome.COMPLETE);
         expire();
         if (target.record().getHeld().getCompared()) {
             target.staging.clearComparison();
@@ -111,20 +113,30 @@ public final class Pull {
         try {
             Files.write(target.staging.failure(), why.getBytes(UTF_8));
         } finally {
-            if (namesThisMirror()) {
+            if (registration.namesThisMirror()) {
                 PullObstacle.record(target, failure, why);
             }
         }
     }
 
-    /// A command with a mistyped directory brings another mirror's counts of snapshots.
-    private boolean namesThisMirror() {
-        return options.source.toString().equals(target.record().getSource())
-                && (options.name == null || options.name.equals(target.record().getName()));
+    /// When the volume is full, the operator may lower the counts of snapshots, and the pull needs that room before it can fetch. A mirror
+    /// that is being promoted, or has been, keeps all its snapshots.
+    private boolean mayExpireFirst() {
+        return !MirrorPhases.isPromoting(target.record()) && !MirrorPhases.isPromoted(target.record()) && registration.namesThisMirror();
     }
 
     private MirrorPhases.PullStart start() {
         return MirrorPhases.pullStart(target.record(), options.resync);
+    }
+
+    private void finishStoredPlan() throws IOException {
+        if (start() == MirrorPhases.PullStart.FINISH_PLAN) {
+            try {
+                StoredPlan.finish(target, observer, RESYNC);
+            } catch (StoredPlan.Failure e) {
+                observer.note("the last pull cannot be finished, so a new one replaces it: " + Reason.of(e));
+            }
+        }
     }
 
     private void requireKnownContents() throws IOException {
@@ -143,132 +155,139 @@ public final class Pull {
         }
     }
 
-    /// Returns false if it has to begin again, for example because it has met more files to skip.
-    private boolean pull(WatchedLink link, FrameReader in, FrameWriter out, boolean maySkipMore) throws IOException {
-        var hello = options.source.greet(in, target, options.resync || !target.record().hasHeld());
-        if (!hello.getSendsKeepalives()) {
-            link.limitSilence(OLD_SOURCE_SILENCE_MAX);
+    private Outcome connectAndAttempt(SourceLink.Dialer dialer, int attemptNr) throws IOException {
+        try (var link = new WatchedLink(dialer.connect())) {
+            var in = new FrameReader(link.input());
+            in.onLongWait(() -> observer.note("the source answers, but has sent nothing for a minute: 'cairn status' there shows "
+                    + "whether it waits for a tier or for free space"));
+            var out = new FrameWriter(link.output());
+            var outcome = attempt(new Connection(link, in, out), attemptNr);
+            result.setReceivedBytes(result.getReceivedBytes() + in.bytes()).setSentBytes(result.getSentBytes() + out.bytes());
+            return outcome;
         }
+    }
+
+    private Outcome attempt(Connection source, int attemptNr) throws IOException {
+        var hello = greet(source);
         var token = target.staging.token();
-        register();
-        var held = target.heldSnapshot();
-        boolean trustsDirectory = start() == MirrorPhases.PullStart.INCREMENTAL && held != null;
-        var bases = trustsDirectory || comparesAll ? Map.<String, SnapshotInfo>of() : bases(held);
+        registration.save();
+        var request = new PullRequest(target, options.resync, comparesAll);
         var moment = MirrorMoment.newBuilder().setCreatedSec(Instant.now().getEpochSecond());
-        var begin = MirrorFrame.Begin.newBuilder().setToken(token).setListAll(!trustsDirectory || comparesAll);
-        var offer = begin(begin, bases, in, out);
-        FrameRules.require(!begin.getListAll() || offer.getListsAll(), "it has only changes, and the mirror has no base");
-        var former = trustsDirectory ? held : formerFiles.save(start());
-        var base = bases.get(offer.getCommonMoment().isEmpty() ? begin.getBase() : offer.getCommonMoment());
-        var plan = receivePlan(in, offer.getListsAll(), isNeedlessResync(hello, base) ? null : base, hello.getExactRanges());
-        moment.setCompared(!plan.trustsHeld() || options.resync || target.record().getHeld().getCompared());
-        in.limitWait(MirrorRules.chunkWait(target.record()));
-        var damaged = target.damagedFiles();
-        boolean comparesLater = !moment.getCompared() || !damaged.isEmpty();
-        var fetcher = new ContentFetcher(target, in, observer, false);
+        var offer = begin(source, request.begin().setToken(token));
+        FrameRules.require(request.isAnsweredBy(offer), "it has only changes, and the mirror has no base");
+
+        var former = switch (request.directory) {
+            case HELD -> request.held;
+            case UNKNOWN -> formerFiles.save(start());
+        };
+        var plan = receivePlan(source.in, offer.getListsAll(), trustedBase(hello, request.baseOf(offer)), hello.getExactRanges());
+        moment.setCompared(leavesAllCompared(plan));
+
+        source.in.limitWait(MirrorRules.chunkWait(target.record()));
+        var followUp = new FollowUp(target.damagedFiles(), moment.getCompared());
+        var fetcher = new ContentFetcher(target, source.in, observer, false);
         try (var equal = offer.getListsAll() ? new EqualRanges(target) : null) {
             RestoredFiles.requireRoom(target, plan.dataBytes());
-            long fetchedBytes = fetcher.fetch(link, out, former, plan.dataBytes(), !comparesLater, equal);
+            long fetchedBytes = fetcher.fetch(source.link, source.out, former, plan.dataBytes(), followUp.isEmpty(), equal);
             result.setContentBytes(result.getContentBytes() + fetchedBytes);
         } catch (IOException e) {
             if (!formerFiles.removeLeftovers(former)) {
                 throw fetcher.isFull() ? RestoredFiles.explain(target, e) : e;
             }
             observer.note("the pull begins again without the files that an earlier one has left: " + Reason.of(e));
-            return false;
+            return Outcome.LEFTOVERS_REMOVED;
         }
-        var unreadable = fetcher.unreadable(maySkipMore ? MirrorRules.SKIPPED_MAX - offer.getSkippedCount() : 0);
+        var unreadable = fetcher.unreadable(toleratedUnreadableFiles(offer, attemptNr));
         if (!unreadable.isEmpty()) {
             skippable = Stream.concat(offer.getSkippedList().stream(), unreadable.stream()).toList();
-            return false;
+            return Outcome.MORE_TO_SKIP;
         }
+
+        // A fetch can take days, and somebody may have written to the directory meanwhile.
         requireKnownContents();
-        if (!trustsDirectory) {
+        if (request.directory == PullRequest.Directory.UNKNOWN) {
             formerFiles.requireAsCompared(former);
         }
         listSkipped(offer);
         apply(hello, offer, plan, moment);
-        if (!damaged.isEmpty()) {
-            observer.note("the new snapshot is made, and the pull now fetches damaged files again: " + damaged.size());
-            new RollingComparison(target, link, in, out, observer, result, damaged).run(System.nanoTime() + comparisonTime().toNanos());
-            result.setDamagedFiles(target.damagedFiles().size());
-        }
-        if (!moment.getCompared()) {
-            compare(link, in, out);
-        }
-        confirm(in, out, comparesLater);
+
+        follow(source, followUp);
+        confirm(source, followUp);
         result.setComparedAll(!plan.trustsHeld()).setSkippedFiles(offer.getSkippedCount());
-        return true;
+        return Outcome.COMPLETE;
     }
 
-    /// The snapshots that can prove a file unchanged, by their moments' names and best first.
-    private Map<String, SnapshotInfo> bases(@Nullable SnapshotInfo held) throws IOException {
-        if (options.resync) {
-            return KnownMoments.of(volume, target.record().getDir());
+    private MirrorFrame.Hello greet(Connection source) throws IOException {
+        boolean acceptsAnotherSource = options.resync || !target.record().hasHeld();
+        var hello = options.source.greet(source.in, target, acceptsAnotherSource);
+        if (!hello.getSendsKeepalives()) {
+            source.link.limitSilence(OLD_SOURCE_SILENCE_MAX);
         }
-        return held == null ? Map.of() : Map.of(target.record().getHeld().getSnapshot(), held);
+        return hello;
     }
 
-    /// If a plain pull would do, a resync can only be meant to compare. Scripts for version 0.8 have no other option for that.
-    private boolean isNeedlessResync(MirrorFrame.Hello hello, @Nullable SnapshotInfo base) throws IOException {
-        var record = target.record();
-        boolean isNeedless = options.resync && MirrorPhases.isIdle(record) && base != null && base.getNr() == record.getHeld().getLocalNr()
-                && hello.getFsid() == record.getSourceFsid() && foreign.whileIdle() == null;
-        if (isNeedless) {
-            observer.note("nobody has changed the mirror, so --resync reads all files at both sites, as --compare-all does");
-        }
-        return isNeedless;
-    }
-
-    private MirrorFrame.Offer begin(MirrorFrame.Begin.Builder begin, Map<String, SnapshotInfo> bases, FrameReader in, FrameWriter out)
-            throws IOException {
-        var record = target.record();
-        begin.setBase(record.getHeld().getSnapshot()).setMarksUnchanged(!bases.isEmpty());
-        if (options.resync) {
-            begin.addAllKnownMoments(bases.keySet());
-            // A source of version 0.8 looks only at the base. It has the last pull's moment, even if an earlier one was promoted.
-            bases.entrySet().stream().filter(base -> SnapshotKind.PULLED.includes(base.getValue(), record.getName())
-                    && base.getValue().getNr() > record.getHeld().getLocalNr()).findFirst()
-                    .map(Map.Entry::getKey).ifPresent(begin::setBase);
-        }
-        begin.setName(record.getName()).setResync(options.resync).setAcceptsKeepalives(true)
-                .setWarnAfterSec(record.getWarnAfterSec()).addAllLacking(record.getHeld().getSkippedList()).addAllSkippable(skippable);
-        out.send(MirrorFrame.newBuilder().setBegin(begin).setVerifying(target.staging.pinned().getSnapshot()));
-        var offer = in.expect(MirrorFrame.BodyCase.OFFER).getOffer();
+    private MirrorFrame.Offer begin(Connection source, MirrorFrame.Begin.Builder begin) throws IOException {
+        begin.addAllSkippable(skippable);
+        source.out.send(MirrorFrame.newBuilder().setBegin(begin).setVerifying(target.staging.pinned().getSnapshot()));
+        var offer = source.in.expect(MirrorFrame.BodyCase.OFFER).getOffer();
         FrameRules.require(skippable.containsAll(offer.getSkippedList()), "it skips a file unasked");
         explain(offer);
         return offer;
     }
 
-    private void apply(MirrorFrame.Hello hello, MirrorFrame.Offer offer, PlanReceiver plan, MirrorMoment.Builder moment)
-            throws IOException {
+    private void explain(MirrorFrame.Offer offer) {
+        if (offer.getListsAll() && !comparesAll && start() == MirrorPhases.PullStart.INCREMENTAL) {
+            observer.note("the two sides have lost their common base, so all files are compared, and only differences are sent");
+        }
+        if (!offer.getCaveat().isEmpty()) {
+            observer.note("the source's snapshot has a caveat: " + FrameRules.printable(offer.getCaveat()));
+        }
+    }
+
+    /// Returns the snapshot that may prove files unchanged, or null if the pull reads them all.
+    private @Nullable SnapshotInfo trustedBase(MirrorFrame.Hello hello, @Nullable SnapshotInfo base) throws IOException {
+        // Version 0.8 has no --compare-all, so its scripts use --resync to compare. A resync that nothing calls for must still do that.
+        if (options.resync && wouldPlainPullDo(hello, base)) {
+            observer.note("nobody has changed the mirror, so --resync reads all files at both sites, as --compare-all does");
+            return null;
+        }
+        return base;
+    }
+
+    private boolean wouldPlainPullDo(MirrorFrame.Hello hello, @Nullable SnapshotInfo base) throws IOException {
         var record = target.record();
-        moment.setSnapshot(offer.getSnapshot()).setTop(MetadataWriter.accessOf(plan.top())).addAllSkipped(offer.getSkippedList())
-                .setLocalSnapshot(target.nextSnapshotName(offer.getSkippedCount() > 0));
-        if (!moment.getCompared()) {
-            moment.setComparison(record.getHeld().getComparison());
-        }
-        formerFiles.deleteRepairSnapshot();
-        // The timer's pulls must not make an interrupted comparison begin again.
-        if (offer.getListsAll()) {
-            Files.deleteIfExists(target.staging.equalRanges());
-        }
-        target.save(MirrorPhases.beginPlan(record, moment.build(), offer.getListsAll()).toBuilder().clearRepairSnapshot()
-                .setSource(options.source.toString()).setSourceFsid(hello.getFsid()).setPath(hello.getPath()).build());
-        StoredPlan.finish(target, observer, RESYNC);
+        boolean sharesHeldMoment = base != null && base.getNr() == record.getHeld().getLocalNr();
+        boolean isSameSource = hello.getFsid() == record.getSourceFsid();
+        return MirrorPhases.isIdle(record) && sharesHeldMoment && isSameSource && foreign.whileIdle() == null;
     }
 
-    private Duration comparisonTime() {
-        return MirrorRules.comparisonTime(Objects.requireNonNullElse(compareFor, MirrorRules.compareFor(target.record())),
-                Duration.ofNanos(System.nanoTime() - beganNanos));
+    private PlanReceiver receivePlan(FrameReader in, boolean listsAll, @Nullable SnapshotInfo base, boolean isExact) throws IOException {
+        try (var file = Files.newOutputStream(target.staging.plan()); var saved = base == null ? null : target.in(base, "");
+             var matcher = new FileMatcher(target, saved)) {
+            var receiver = new PlanReceiver(target, in, new FrameWriter(file), result.clearCreated().clearMoved().clearRemoved(), matcher,
+                    isExact);
+            receiver.receive(listsAll, observer);
+            return receiver;
+        } catch (IOException e) {
+            // Files that an earlier pull has staged may fill the volume. Only a plan can tell which of them are still of use, and now the
+            // plan has no room. So they all go, or no pull would ever get further.
+            if (volume.freeBytes() < FrameRules.CHUNK_BYTES) {
+                target.staging.clear();
+                throw new IOException("the mirror's volume is full: enlarge it, or delete old snapshots (" + Reason.of(e) + ")", e);
+            }
+            throw e;
+        }
     }
 
-    private void compare(WatchedLink link, FrameReader in, FrameWriter out) throws IOException {
-        var time = comparisonTime();
-        observer.note("the new snapshot is made. Version 0.7 could leave wrong bytes, so the pull now compares files for up to "
-                + Ages.text(time) + "; you can interrupt that");
-        new RollingComparison(target, link, in, out, observer, result, List.of()).run(System.nanoTime() + time.toNanos());
-        result.setComparedPercent(MirrorRules.comparedPercent(target.record().getHeld()));
+    /// The pulls of version 0.7 could miss writes, so every file has to be compared once. Nothing is left to compare after a plan that
+    /// takes no contents on trust, after a resync, or if earlier pulls have finished the comparison.
+    private boolean leavesAllCompared(PlanReceiver plan) {
+        return !plan.trustsHeld() || options.resync || target.record().getHeld().getCompared();
+    }
+
+    private int toleratedUnreadableFiles(MirrorFrame.Offer offer, int attemptNr) {
+        boolean maySkipMore = options.skipsUnreadable && attemptNr < ATTEMPTS_MAX;
+        return maySkipMore ? MirrorRules.SKIPPED_MAX - offer.getSkippedCount() : 0;
     }
 
     private void listSkipped(MirrorFrame.Offer offer) throws IOException {
@@ -281,103 +300,66 @@ public final class Pull {
         }
     }
 
-    private MirrorRecord.Builder withOptions() {
-        var known = target.record().getKeepLast() == 0 ? DEFAULTS : target.record();
-        return target.record().toBuilder()
-                .setWarnAfterSec(options.warnAfter == null ? known.getWarnAfterSec() : options.warnAfter.toSeconds())
-                .setKeepLast(Objects.requireNonNullElse(options.keepLast, known.getKeepLast()))
-                .setKeepDaily(Objects.requireNonNullElse(options.keepDaily, known.getKeepDaily()));
+    private void apply(MirrorFrame.Hello hello, MirrorFrame.Offer offer, PlanReceiver plan, MirrorMoment.Builder moment)
+            throws IOException {
+        var record = target.record();
+        moment.setSnapshot(offer.getSnapshot()).setTop(MetadataWriter.accessOf(plan.top())).addAllSkipped(offer.getSkippedList())
+                .setLocalSnapshot(target.nextSnapshotName(offer.getSkippedCount() > 0));
+        if (!moment.getCompared()) {
+            moment.setComparison(record.getHeld().getComparison());
+        }
+        formerFiles.deleteRepairSnapshot();
+        // A comparison of all files logs the ranges that it has found equal, so that it can go on after an interruption. The timer's
+        // pulls run in between, and must leave that log alone.
+        if (offer.getListsAll()) {
+            Files.deleteIfExists(target.staging.equalRanges());
+        }
+        target.save(MirrorPhases.beginPlan(record, moment.build(), offer.getListsAll()).toBuilder().clearRepairSnapshot()
+                .setSource(options.source.toString()).setSourceFsid(hello.getFsid()).setPath(hello.getPath()).build());
+        StoredPlan.finish(target, observer, RESYNC);
     }
 
-    private void register() throws IOException {
-        var record = withOptions();
-        if (record.getName().isEmpty()) {
-            // The suffix tells two mirrors on one machine apart.
-            var host = ProcFiles.hostName().replaceAll("\\..*|^[^A-Za-z0-9]+|[^A-Za-z0-9-]", "");
-            record.setName("%.24s-%04x".formatted(host.isEmpty() ? "host" : host, ThreadLocalRandom.current().nextInt(1 << 16)))
-                    .setSinceSec(Instant.now().getEpochSecond()).setSource(options.source.toString());
+    private void follow(Connection source, FollowUp followUp) throws IOException {
+        if (!followUp.damagedFiles.isEmpty()) {
+            observer.note("the new snapshot is made, and the pull now fetches damaged files again: " + followUp.damagedFiles.size());
+            compare(source, followUp.damagedFiles, comparisonTime());
+            result.setDamagedFiles(target.damagedFiles().size());
         }
-        if (options.name != null && !options.name.equals(record.getName())) {
-            if (record.hasHeld() && !options.resync) {
-                throw new IOException("this mirror's name is " + record.getName() + ": leave --name out");
-            }
-            record.setName(options.name);
-        }
-        if (!record.getName().equals(target.record().getName())) {
-            record.setFirstNr(volume.newestSnapshotNr() + 1);
-        }
-        requireSeparate(record.getName(), record.getKeepLast() + record.getKeepDaily());
-        // A rename cannot cross the border of a project.
-        try (var staging = HeldFile.open(target.staging.dir)) {
-            target.setProject(staging.status().ino(), target.project());
-        }
-        target.save(record.build());
-    }
-
-    private void requireSeparate(String name, int keptSnapshots) throws IOException {
-        int available = MirrorRules.KEPT_SNAPSHOTS_MAX;
-        for (var other : volume.records()) {
-            if (!MirrorRules.isTarget(other) || other.getDir() == target.record().getDir()) {
-                continue;
-            }
-            var path = MirrorPhases.isPromoted(other) ? null : MirrorTarget.pathOf(volume, other);
-            if (path != null && (TreePaths.relative(path, target.path) != null || TreePaths.relative(target.path, path) != null)) {
-                throw new IOException("the directory overlaps that of mirror " + other.getName() + ": name one beside it");
-            }
-            if (other.getName().equals(name)) {
-                throw new IOException("this volume has a mirror named " + name + " already" + (MirrorTarget.pathOf(volume, other) != null
-                        ? ": choose another --name" : ", whose directory has been deleted: " + MirrorRules.startOver(name)));
-            }
-            available -= path == null ? 0 : other.getKeepLast() + other.getKeepDaily();
-        }
-        // Otherwise all mirrors of the volume would stop some weeks later.
-        if (keptSnapshots > available) {
-            throw new IOException("the volume's other mirrors leave %d snapshots, and this one keeps %d: lower --keep-last or --keep-daily"
-                    .formatted(available, keptSnapshots));
+        if (!followUp.isCompared) {
+            var time = comparisonTime();
+            observer.note("the new snapshot is made. Version 0.7 could leave wrong bytes, so the pull now compares files for up to "
+                    + Ages.text(time) + "; you can interrupt that");
+            compare(source, List.of(), time);
+            result.setComparedPercent(MirrorRules.comparedPercent(target.record().getHeld()));
         }
     }
 
-    private void explain(MirrorFrame.Offer offer) {
-        if (offer.getListsAll() && !comparesAll && start() == MirrorPhases.PullStart.INCREMENTAL) {
-            observer.note("the two sides have lost their common base, so all files are compared, and only differences are sent");
-        }
-        if (!offer.getCaveat().isEmpty()) {
-            observer.note("the source's snapshot has a caveat: " + FrameRules.printable(offer.getCaveat()));
-        }
+    private Duration comparisonTime() {
+        return MirrorRules.comparisonTime(Objects.requireNonNullElse(compareFor, MirrorRules.compareFor(target.record())),
+                Duration.ofNanos(System.nanoTime() - beganNanos));
     }
 
-    private PlanReceiver receivePlan(FrameReader in, boolean listsAll, @Nullable SnapshotInfo base, boolean isExact) throws IOException {
-        try (var file = Files.newOutputStream(target.staging.plan()); var saved = base == null ? null : target.in(base, "");
-             var matcher = new FileMatcher(target, saved)) {
-            var receiver = new PlanReceiver(target, in, new FrameWriter(file), result.clearCreated().clearMoved().clearRemoved(), matcher,
-                    isExact);
-            receiver.receive(listsAll, observer);
-            return receiver;
-        } catch (IOException e) {
-            // Only a plan can tell which staged files are of no use, so those must not keep every plan out.
-            if (volume.freeBytes() < FrameRules.CHUNK_BYTES) {
-                target.staging.clear();
-                throw new IOException("the mirror's volume is full: enlarge it, or delete old snapshots (" + Reason.of(e) + ")", e);
-            }
-            throw e;
-        }
+    private void compare(Connection source, List<Long> damagedFiles, Duration time) throws IOException {
+        new RollingComparison(target, source.link, source.in, source.out, observer, result, damagedFiles)
+                .run(System.nanoTime() + time.toNanos());
     }
 
-    private void confirm(FrameReader in, FrameWriter out, boolean hasCompared) {
+    private void confirm(Connection source, FollowUp followUp) {
         observer.progress(PullObserver.Step.CONFIRMING, 0, 0);
         try {
-            if (hasCompared) {
-                out.sendEnd();
+            // The source serves reads until it gets an end. Without a follow-up, the fetch has sent that end already.
+            if (!followUp.isEmpty()) {
+                source.out.sendEnd();
             }
-            out.send(MirrorFrame.newBuilder().setDone(true).setVerifying(target.staging.pinned().getSnapshot()));
-            in.expect(MirrorFrame.BodyCase.END);
+            source.out.send(MirrorFrame.newBuilder().setDone(true).setVerifying(target.staging.pinned().getSnapshot()));
+            source.in.expect(MirrorFrame.BodyCase.END);
         } catch (IOException e) {
             observer.note("the pull is complete, but the source will hear of that only with the next one: " + Reason.of(e));
         }
     }
 
     private void expire() throws IOException {
-        for (var name : MirrorRules.expired(withOptions().build(), target.staging.pinned(), volume.snapshots())) {
+        for (var name : MirrorRules.expired(registration.withOptions().build(), target.staging.pinned(), volume.snapshots())) {
             volume.deleteSnapshot(name);
         }
     }
