@@ -65,37 +65,64 @@ public final class TrendWatch implements AutoCloseable {
         worker.start();
     }
 
-    /// Only the slots judge the volume, because a hundred clients would all say the same.
+    /// Returns the conditions of the last look, and on a node with a slot also the warnings that the volume is filling.
     ///
     /// @param others this node's other conditions
     public List<Condition> conditions(NodeReport.Builder report, List<Condition> others) {
-        if (health.volume().server().slots().isEmpty() || !report.hasSpace()) {
+        if (!judgesVolume() || !report.hasSpace()) {
             return found;
         }
         var nodes = health.volume().summaries.all().stream().filter(NodeSummaries::isCurrent).toList();
         var tiers = nodes.stream().filter(NodeSummary::hasTiers).map(NodeSummary::getTiers).toList();
-        // A volume that is full is not nearly so.
-        boolean isFull = Stream.concat(others.stream().map(Condition::report),
-                        nodes.stream().flatMap(node -> node.getConditionsList().stream()))
-                .anyMatch(one -> one.getName().equals(Name.DATA_LOW.text()) || one.getName().equals(Name.METADATA_LOW.text()));
+        boolean isFull = isFull(others, nodes);
         synchronized (space) {
+            // The trend takes its samples even while its warnings are held back.
             var filling = space.observe(report.getSpace(), copies.get(),
                     tiers.stream().flatMap(one -> one.getTiersList().stream()).toList(), Instant.now().getEpochSecond());
-            boolean knowsLimit = copies.get().getDevicesCount() > 0 || health.volume().devices().label().format() < Formats.V4;
-            return isFull || tiers.isEmpty() || !knowsLimit ? found : Stream.concat(found.stream(), filling.stream()).toList();
+            return isFull || !knowsWarningLimit(tiers) ? found : Stream.concat(found.stream(), filling.stream()).toList();
         }
     }
 
+    /// Every node sees the same volume, and a hundred clients would all say the same about it. So only the nodes with a slot judge it.
+    private boolean judgesVolume() {
+        return health.volume().server().slots().isPresent();
+    }
+
+    /// When space has run out, some node raises `data-low` or `metadata-low`. A warning that the volume is nearly full would then
+    /// contradict that condition.
+    private static boolean isFull(List<Condition> own, List<NodeSummary> nodes) {
+        return Stream.concat(own.stream().map(Condition::report), nodes.stream().flatMap(node -> node.getConditionsList().stream()))
+                .anyMatch(one -> one.getName().equals(Name.DATA_LOW.text()) || one.getName().equals(Name.METADATA_LOW.text()));
+    }
+
+    /// The operator can set the percentage at which the warning begins, and a tier that fills the volume on purpose raises it. A node that
+    /// has just started knows neither, and would give a false alarm at the default. The setting arrives with the report on copies, which
+    /// a volume has from format 4 on.
+    private boolean knowsWarningLimit(List<NodeSummary.Tiers> tiers) {
+        boolean knowsSetting = copies.get().getDevicesCount() > 0 || health.volume().devices().label().format() < Formats.V4;
+        return knowsSetting && !tiers.isEmpty();
+    }
+
     private void look() {
-        var commits = health.meters().find("cairn.commit").timers();
-        var all = new ArrayList<>(mount.observe(new MountTrend.Counts(System.nanoTime(), commits.stream().mapToLong(Timer::count).sum(),
-                Duration.ofMillis((long) commits.stream().mapToDouble(timer -> timer.totalTime(TimeUnit.MILLISECONDS)).sum()),
-                (long) health.meters().find("cairn.lost.locks").counters().stream().mapToDouble(Counter::count).sum())));
-        if (health.volume().server().slots().isPresent() && health.volume().server().waitsFor().isEmpty()) {
+        var all = new ArrayList<>(mount.observe(mountCounts()));
+        if (judgesVolume() && hasQuorum()) {
             silentNodes.observe(health.volume().summaries.all()).ifPresent(all::add);
         }
         found = all;
         store();
+    }
+
+    /// While too few slots run, no node can report, so a node's silence says nothing about that node.
+    private boolean hasQuorum() {
+        return health.volume().server().waitsFor().isEmpty();
+    }
+
+    private MountTrend.Counts mountCounts() {
+        var commits = health.meters().find("cairn.commit").timers();
+        long commitCount = commits.stream().mapToLong(Timer::count).sum();
+        long commitMillis = (long) commits.stream().mapToDouble(timer -> timer.totalTime(TimeUnit.MILLISECONDS)).sum();
+        long lostLocks = (long) health.meters().find("cairn.lost.locks").counters().stream().mapToDouble(Counter::count).sum();
+        return new MountTrend.Counts(System.nanoTime(), commitCount, Duration.ofMillis(commitMillis), lostLocks);
     }
 
     private void store() {
