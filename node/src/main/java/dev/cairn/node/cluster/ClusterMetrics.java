@@ -1,5 +1,7 @@
 package dev.cairn.node.cluster;
 
+import dev.cairn.node.cluster.RowStates.MountState;
+import dev.cairn.node.cluster.RowStates.SlotState;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterMount;
@@ -125,24 +127,24 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
 
     private static void add(Gauges gauges, ClusterSlot slot) {
         var labels = Labels.of("slot", Integer.toString(slot.getNr()), "address", slot.getAddress());
-        gauges.add("cairn_slot_up", "1 while the quorum slot runs", labels, !slot.getState().equals("down"));
-        gauges.add("cairn_slot_votes", "1 while the slot runs and counts towards a majority", labels, slot.getState().equals("up"));
+        gauges.add("cairn_slot_up", "1 while the quorum slot runs", labels, !SlotState.DOWN.matches(slot));
+        gauges.add("cairn_slot_votes", "1 while the slot runs and counts towards a majority", labels, SlotState.UP.matches(slot));
         gauges.add("cairn_slot_has_server", "1 for the slot that hosts the server", labels, slot.getHasServer());
         gauges.add("cairn_slot_leads_journal", "1 for the slot that leads the journal", labels, slot.getLeadsJournal());
-        if (!slot.getState().equals("down")) {
+        if (!SlotState.DOWN.matches(slot)) {
             gauges.add("cairn_slot_behind_entries", "Journal entries that the slot has not heard of", labels, (double) slot.getBehind());
         }
     }
 
     private static void add(Gauges gauges, ClusterMount mount) {
         var labels = Labels.of("node", mount.getNode(), "rid", mount.getRid());
-        gauges.add("cairn_mount_serving", "1 while the mount serves", labels, mount.getState().equals("serving"));
+        gauges.add("cairn_mount_serving", "1 while the mount serves", labels, MountState.SERVING.matches(mount));
         gauges.add("cairn_mount_wait_longest_seconds", "The longest wait that the mount reports; 0 below a second", labels,
                 mount.getWaitsList().stream().mapToLong(MountWait::getWaitedMillis).max().orElse(0) / 1e3);
         if (!mount.hasLocks()) {
             return;
         }
-        gauges.add("cairn_mount_given_up", "1 while the mount is given up and not yet fenced", labels, mount.getState().equals("given-up"));
+        gauges.add("cairn_mount_given_up", "1 while the mount is given up and not yet fenced", labels, MountState.GIVEN_UP.matches(mount));
         gauges.add("cairn_mount_silent_seconds", "Time since the server last heard of the mount", labels, mount.getSilentMillis() / 1e3);
         gauges.add("cairn_mount_locks", "Cluster locks that the mount holds", labels, (double) mount.getLocks());
         gauges.add("cairn_mount_lock_waits", "Cluster locks that the mount waits for", labels, (double) mount.getLockWaits());

@@ -2,6 +2,9 @@ package dev.cairn.node.cluster;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.ReaderFilter;
+import dev.cairn.node.cluster.RowStates.MountState;
+import dev.cairn.node.cluster.RowStates.NodeState;
+import dev.cairn.node.cluster.RowStates.SlotState;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterMount;
@@ -78,16 +81,17 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
 
     private List<ClusterSlot> slots() {
         var slots = own.getSlotsCount() > 0 ? own.getSlotsList().stream().map(ClusterView::slot) : slotTable.stream()
-                .map(slot -> ClusterSlot.newBuilder().setNr(slot.nr()).setAddress(slot.hostAndPort()).setState("unknown"));
+                .map(slot -> ClusterSlot.newBuilder().setNr(slot.nr()).setAddress(slot.hostAndPort())
+                        .setState(SlotState.UNKNOWN.text()));
         return slots.map(slot -> slot.setNode(nodeOf(slot.getNr(), slot.getAddress())).build()).toList();
     }
 
     public static ClusterSlot.Builder slot(SlotReport slot) {
         var row = ClusterSlot.newBuilder().setNr(slot.getNr()).setAddress(slot.getAddress());
         if (!slot.getUp()) {
-            return row.setState("down");
+            return row.setState(SlotState.DOWN.text());
         }
-        return row.setState(slot.getVotes() ? "up" : "no-vote").setHasServer(slot.getHasServer())
+        return row.setState((slot.getVotes() ? SlotState.UP : SlotState.NO_VOTE).text()).setHasServer(slot.getHasServer())
                 .setLeadsJournal(slot.getLeadsJournal()).setBehind(slot.getBehind());
     }
 
@@ -106,7 +110,7 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         if (!found.getName().equals(Name.SLOT_DOWN.text()) && !found.getName().equals(Name.SLOTS_MISSING.text())) {
             return found;
         }
-        var starts = slots.stream().filter(slot -> slot.getState().equals("down")).flatMap(slot -> summary(slot.getNode()).stream())
+        var starts = slots.stream().filter(SlotState.DOWN::matches).flatMap(slot -> summary(slot.getNode()).stream())
                 .filter(node -> !NodeSummaries.isCurrent(node))
                 .map(node -> ". On the machine of %s, %s".formatted(node.getNode(), node.getHowToStart()));
         return found.toBuilder().setAction(starts.reduce(found.getAction(), String::concat)).build();
@@ -123,22 +127,24 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
             if (serverAnswers()) {
                 rows.put(row.getRid(), row);
             } else if (summary(mount.getNode()).filter(node -> node.getStopped() || NodeSummaries.isCurrent(node)).isEmpty()) {
-                rows.put(row.getRid(), ClusterMount.newBuilder().setRid(row.getRid()).setNode(row.getNode()).setState("unknown"));
+                rows.put(row.getRid(), ClusterMount.newBuilder().setRid(row.getRid()).setNode(row.getNode())
+                        .setState(MountState.UNKNOWN.text()));
             }
         }
         current().forEach(node -> node.getMountsList().stream()
                 // A mount that served a moment ago, and that the server does not list, has been unmounted since.
                 .filter(mount -> !serverAnswers() || !mount.getServing())
                 .forEach(mount -> rows.putIfAbsent(mount.getRid(),
-                        ClusterMount.newBuilder().setRid(mount.getRid()).setNode(node.getNode()).setState("serving"))));
+                        ClusterMount.newBuilder().setRid(mount.getRid()).setNode(node.getNode()).setState(MountState.SERVING.text()))));
         rows.values().forEach(row -> summary(row.getNode()).ifPresent(node -> addWhatItsNodeSays(row, node)));
         return rows.values().stream().map(ClusterMount.Builder::build).sorted(Comparator.comparing(ClusterMount::getNode)).toList();
     }
 
     /// A mount as the server sees it.
     public static ClusterMount.Builder mount(MountsSeen.Mount mount) {
-        var state = mount.getGivenUp() ? "given-up" : mount.getSilentMillis() > SILENT_AFTER_MILLIS ? "silent" : "serving";
-        return ClusterMount.newBuilder().setRid(HexFormat.of().toHexDigits(mount.getRid())).setNode(mount.getNode()).setState(state)
+        var state = mount.getGivenUp() ? MountState.GIVEN_UP
+                : mount.getSilentMillis() > SILENT_AFTER_MILLIS ? MountState.SILENT : MountState.SERVING;
+        return ClusterMount.newBuilder().setRid(HexFormat.of().toHexDigits(mount.getRid())).setNode(mount.getNode()).setState(state.text())
                 .setLocks(mount.getLocks()).setLockWaits(mount.getWaits()).setContentsWaits(mount.getContentsWaits())
                 .setSilentMillis(mount.getSilentMillis());
     }
@@ -150,13 +156,13 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
             return;
         }
         said.ifPresent(_ -> row.addAllWaits(node.getWaitsList()));
-        if (!row.getState().equals("serving")) {
+        if (!MountState.SERVING.matches(row)) {
             return;
         }
         if (said.isPresent() && !said.get().getServing()) {
-            row.setState("not-serving");
+            row.setState(MountState.NOT_SERVING.text());
         } else if (said.isEmpty() && node.getConditionsList().stream().anyMatch(found -> found.getName().equals(Name.STARTING.text()))) {
-            row.setState("starting");
+            row.setState(MountState.STARTING.text());
         }
     }
 
@@ -170,10 +176,12 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
     }
 
     private ClusterNode node(String name) {
-        var node = ClusterNode.newBuilder().setNode(name).setState(ReaderFilter.isReader(name) ? "reader" : "unknown");
+        var node = ClusterNode.newBuilder().setNode(name)
+                .setState((ReaderFilter.isReader(name) ? NodeState.READER : NodeState.UNKNOWN).text());
         seen().getMountsList().stream().filter(mount -> mount.getNode().equals(name)).forEach(mount -> node.setVersion(mount.getVersion()));
         summary(name).ifPresent(summary -> node.setVersion(summary.getVersion()).setReportAgeMillis(summary.getAgeMillis())
-                .setState(summary.getStopped() ? "stopped" : NodeSummaries.isCurrent(summary) ? "up" : "stale"));
+                .setState((summary.getStopped() ? NodeState.STOPPED
+                        : NodeSummaries.isCurrent(summary) ? NodeState.UP : NodeState.STALE).text()));
         return node.build();
     }
 
@@ -198,10 +206,10 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         if (own.getSlotsCount() == 0) {
             unknown.add("no slot reports to this node, so the state of the slots is unknown");
         }
-        report.getNodesList().stream().filter(node -> node.getState().equals("stale"))
+        report.getNodesList().stream().filter(NodeState.STALE::matches)
                 .forEach(node -> unknown.add("node %s last reported %s ago, so its waits and conditions are unknown"
                         .formatted(node.getNode(), Ages.text(Duration.ofMillis(node.getReportAgeMillis())))));
-        var unheard = report.getNodesList().stream().filter(node -> node.getState().equals("unknown")).map(ClusterNode::getNode).toList();
+        var unheard = report.getNodesList().stream().filter(NodeState.UNKNOWN::matches).map(ClusterNode::getNode).toList();
         if (!unheard.isEmpty()) {
             unknown.add("no report has come from %s, so the waits and conditions there are unknown; reports do not pass nodes of Cairn 0.2"
                     .formatted(String.join(", ", unheard)));
@@ -221,9 +229,9 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
             return "failed";
         }
         boolean well = report.getConditionsCount() == 0 && report.getServerAnswers()
-                && report.getNodesList().stream().noneMatch(node -> node.getState().equals("stale"))
+                && report.getNodesList().stream().noneMatch(NodeState.STALE::matches)
                 && report.getMountsList().stream()
-                        .allMatch(mount -> mount.getState().equals("serving") || ReaderFilter.isReader(mount.getNode()));
+                        .allMatch(mount -> MountState.SERVING.matches(mount) || ReaderFilter.isReader(mount.getNode()));
         return well ? "ok" : "warning";
     }
 }

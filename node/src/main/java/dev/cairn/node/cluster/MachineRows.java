@@ -1,5 +1,7 @@
 package dev.cairn.node.cluster;
 
+import dev.cairn.node.cluster.RowStates.DiskMark;
+import dev.cairn.node.cluster.RowStates.SlotState;
 import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterDevice;
@@ -41,6 +43,11 @@ public final class MachineRows {
         return names.stream().map(rows::row).sorted(Comparator.comparingInt(row -> WORST_FIRST.indexOf(row.getHealth()))).toList();
     }
 
+    /// Whether the machine's node does not run, by accident or on purpose.
+    public static boolean isOff(ClusterMachine row) {
+        return row.getState().equals("down") || row.getState().equals("stopped");
+    }
+
     private static String nameOf(ClusterSlot slot) {
         return slot.getNode().isEmpty() ? "slot " + slot.getNr() : slot.getNode();
     }
@@ -50,7 +57,7 @@ public final class MachineRows {
         var slot = cluster.getSlotsList().stream().filter(one -> nameOf(one).equals(name)).findFirst();
         var mounts = cluster.getMountsList().stream().filter(mount -> mount.getNode().equals(name)).toList();
         var row = ClusterMachine.newBuilder().setNode(name).setMember(slot.isPresent() || !disks.isEmpty());
-        disks.forEach(disk -> row.addDisksBuilder().setNr(disk.getNr()).setMark(mark(disk)));
+        disks.forEach(disk -> row.addDisksBuilder().setNr(disk.getNr()).setMark(mark(disk).text()));
         row.setState(name.isEmpty() ? "devices" : state(row, slot, mounts)).addAllNotes(diskNotes(disks));
         var own = cluster.getConditionsList().stream()
                 .filter(found -> found.getNodesList().contains(name) && !ClusterConditions.isShared(found.getName())).toList();
@@ -58,7 +65,7 @@ public final class MachineRows {
                 .forEach(row::addNotes);
         mounts.stream().flatMap(mount -> mount.getWaitsList().stream()).filter(wait -> wait.getWaitedMillis() >= LONG_WAIT_MILLIS).limit(1)
                 .forEach(wait -> row.addNotes(wait.getOperation() + " waits for " + wait.getWaitsFor()));
-        boolean failed = row.getState().equals("down") || row.getDisksList().stream().anyMatch(disk -> disk.getMark().equals("out"))
+        boolean failed = row.getState().equals("down") || row.getDisksList().stream().anyMatch(disk -> DiskMark.of(disk) == DiskMark.OUT)
                 || own.stream().anyMatch(found -> found.getSeverity().equals("critical"));
         boolean well = row.getNotesCount() == 0 && (name.isEmpty() || row.getState().equals("up"));
         return row.setHealth(failed ? "failed" : well ? "ok" : "warning").build();
@@ -71,18 +78,18 @@ public final class MachineRows {
             return reports;
         }
         boolean missed = reports.equals("stale") || cluster.getOutage().getNodesList().contains(row.getNode());
-        if (slot.filter(one -> one.getState().equals("down")).isPresent() || (row.getMember() && missed)) {
+        if (slot.filter(SlotState.DOWN::matches).isPresent() || (row.getMember() && missed)) {
             return "down";
         }
         return mounts.stream().map(ClusterMount::getState).filter(state -> !state.equals("serving")).findFirst()
                 .orElse(missed ? "silent" : reports.equals("unknown") && mounts.isEmpty() ? "unknown" : "up");
     }
 
-    private String mark(ClusterDevice disk) {
-        return !cluster.hasCopies() ? "unknown" : switch (disk.getState()) {
-            case "in" -> ailments(disk).isEmpty() ? "in" : "ailing";
-            case "removing" -> "removing";
-            default -> "out";
+    private DiskMark mark(ClusterDevice disk) {
+        return !cluster.hasCopies() ? DiskMark.UNKNOWN : switch (disk.getState()) {
+            case "in" -> ailments(disk).isEmpty() ? DiskMark.IN : DiskMark.AILING;
+            case "removing" -> DiskMark.REMOVING;
+            default -> DiskMark.OUT;
         };
     }
 
@@ -104,9 +111,9 @@ public final class MachineRows {
         var troubles = new LinkedHashMap<String, List<String>>();
         for (var disk : disks) {
             var trouble = switch (mark(disk)) {
-                case "in", "unknown" -> "";
-                case "ailing" -> ailments(disk);
-                default -> disk.getState();
+                case IN, UNKNOWN -> "";
+                case AILING -> ailments(disk);
+                case OUT, REMOVING -> disk.getState();
             };
             if (!trouble.isEmpty()) {
                 troubles.computeIfAbsent(trouble, _ -> new ArrayList<>()).add(Integer.toString(disk.getNr()));

@@ -1,5 +1,6 @@
 package dev.cairn.node.cluster;
 
+import dev.cairn.node.cluster.RowStates.SlotState;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterDevice;
@@ -105,7 +106,7 @@ public final class Outages {
     }
 
     private List<ClusterSlot> downSlots() {
-        return cluster.getSlotsList().stream().filter(slot -> slot.getState().equals("down")).toList();
+        return cluster.getSlotsList().stream().filter(SlotState.DOWN::matches).toList();
     }
 
     private List<ClusterDevice> outDevices() {

@@ -1,6 +1,7 @@
 package dev.cairn.node.notify;
 
 import dev.cairn.node.cluster.ClusterConditions;
+import dev.cairn.node.cluster.RowStates.NodeState;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterReport;
@@ -27,7 +28,7 @@ record Observation(String self, List<ClusterCondition> rows, Set<String> silentN
         var silent = new HashSet<String>();
         cluster.getCopies().getDevicesList().forEach(device -> silent.add(device.getNode()));
         cluster.getNodesList().forEach(node -> silent.add(node.getNode()));
-        cluster.getNodesList().stream().filter(node -> node.getState().equals("up")).forEach(node -> silent.remove(node.getNode()));
+        cluster.getNodesList().stream().filter(NodeState.UP::matches).forEach(node -> silent.remove(node.getNode()));
         boolean hasServer = cluster.getServerAnswers() && (cluster.hasCopies() || cluster.getLastKnown().getDevicesCount() == 0);
         return new Observation(cluster.getNode(), cluster.getConditionsList(), silent, hasServer, hasServer, cluster.getTiersKnown());
     }

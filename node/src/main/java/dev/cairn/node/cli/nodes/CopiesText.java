@@ -1,5 +1,7 @@
 package dev.cairn.node.cli.nodes;
 
+import static dev.cairn.node.cli.nodes.StatusLines.count;
+
 import dev.cairn.node.cluster.Headroom;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
@@ -121,9 +123,5 @@ final class CopiesText {
         return "%s of %s copied (%d%%)".formatted(Bytes.human(repair.getBytesDone()), Bytes.human(total),
                 100 * repair.getBytesDone() / Math.max(1, total)) + (!repair.hasSecondsLeft() ? "" : " at %s/s, about %s left"
                 .formatted(Bytes.human(repair.getBytesPerSecond()), Ages.text(Duration.ofSeconds(repair.getSecondsLeft()))));
-    }
-
-    private static String count(long count, String noun) {
-        return count + " " + noun + (count == 1 ? "" : "s");
     }
 }
