@@ -11,6 +11,7 @@ import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -44,12 +45,9 @@ class FollowedAdviceTest {
         scratch.close();
     }
 
+    /// Only the advice needs a shell and the launcher.
     private TestVolume.Ran cairn(Object... arguments) {
-        var line = new StringBuilder("cairn");
-        for (var argument : arguments) {
-            line.append(' ').append(Advice.quote(argument.toString()));
-        }
-        return typed(line.toString());
+        return TestVolume.cairn(LIMIT, TestVolume.asUser(Map.of("XDG_DATA_HOME", scratch.dir.resolve("home").toString())), arguments);
     }
 
     private TestVolume.Ran typed(String line) {

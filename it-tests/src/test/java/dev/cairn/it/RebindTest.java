@@ -29,7 +29,7 @@ class RebindTest {
             var root = TestVolume.repositoryRoot();
             var ran = TestVolume.run(Duration.ofMinutes(8), Map.of("CAIRN_JAR", root.resolve("node/target/cairn-node.jar").toString()),
                     "unshare", "--mount", "bash", root.resolve("it-tests/src/test/resources/dev/cairn/it/" + script).toString(),
-                    root.resolve("cairn").toString(), scratch.dir.toString());
+                    root.resolve("cairn").toString(), scratch.dir.toString(), ResidentCommands.script().toString());
             assertThat(ran.code()).as("%s%s", ran.out(), ran.err()).isZero();
         }
     }

@@ -38,7 +38,7 @@ final class ResidentCommands {
     private static final Set<String> CLIENTS = Set.of("status", "sync", "df", "stat", "statfs", "fiemap", "walk-inodes", "usage",
             "snapshot", "scrub", "device", "copies", "resize", "umount", "down", "invite", "sum", "quota", "ino-path", "changes", "find",
             "get-attr-x", "get-referring-entries", "read-xattr-totals", "read-xattr-index", "search-xattrs", "data-waiting", "audit",
-            "restart", "compare");
+            "restart", "compare", "acknowledge");
     /// These may lock devices. The locks belong to the process, so only one of them runs here at a time.
     private static final Set<String> LOCKING = Set.of("up", "mount", "mkfs", "check", "quorum", "upgrade");
     private static final Semaphore DEVICES = new Semaphore(1);

@@ -19,7 +19,7 @@ class SilentServerTest {
     @Test
     void waiting_programs_can_be_killed_and_a_copied_node_is_refused() throws Exception {
         try (var scratch = new Scratch()) {
-            var cairn = TestVolume.launcher();
+            var cairn = ResidentCommands.script();
             var dir = scratch.dir;
             var meta = scratch.file("meta", 256 << 20);
             var data = scratch.file("data", 512 << 20);

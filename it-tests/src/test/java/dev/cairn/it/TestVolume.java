@@ -40,16 +40,15 @@ public final class TestVolume implements AutoCloseable {
         if (!Boolean.getBoolean(JAR_IS_BUILT)) run(Duration.ofMinutes(15), Map.of(), launcher(), "build").orFail();
     }
 
-    private final Path base;
+    private final Scratch scratch = new Scratch();
     public final Path state;
     public final Path mount;
     private final String metaSize;
     private final String dataSize;
 
     private TestVolume(String metaSize, String dataSize) throws IOException {
-        base = HungNodes.directory();
-        state = base.resolve("state");
-        mount = Files.createDirectory(base.resolve("mount"));
+        state = scratch.dir.resolve("state");
+        mount = scratch.folder("mount");
         this.metaSize = metaSize;
         this.dataSize = dataSize;
     }
@@ -79,8 +78,11 @@ public final class TestVolume implements AutoCloseable {
     private static TestVolume ofMkfs(String options, String metaSize, String dataSize) throws IOException {
         var volume = new TestVolume(metaSize, dataSize);
         try {
-            shell("mkdir '%s' && cd '%1$s' && truncate -s %s meta.img && truncate -s %s data.img && '%s' mkfs -A %s -Q 0,127.0.0.1,%d meta.img data.img"
-                    .formatted(volume.state, metaSize, dataSize, launcher(), options, Scratch.freePort())).orFail();
+            shell("mkdir '%s' && cd '%1$s' && truncate -s %s meta.img && truncate -s %s data.img"
+                    .formatted(volume.state, metaSize, dataSize)).orFail();
+            var mkfs = new ArrayList<>(List.of("mkfs -A %s -Q 0,127.0.0.1,%d".formatted(options, Scratch.freePort()).split(" ")));
+            mkfs.addAll(List.of(volume.state + "/meta.img", volume.state + "/data.img"));
+            cairn(mkfs.toArray(String[]::new)).orFail();
             volume.up();
             return volume;
         } catch (Throwable e) {
@@ -128,9 +130,15 @@ public final class TestVolume implements AutoCloseable {
 
     /// A line as a user types it who has `cairn` on the path, so that advice has no other name for it.
     static Ran typed(String line) {
+        return run(Duration.ofMinutes(2), asUser(Map.of()), "bash", "-c", line);
+    }
+
+    /// Adds the variables that [#typed] sets.
+    static Map<String, String> asUser(Map<String, String> variables) {
         var environment = new TreeMap<>(SHORT_LIVED);
         environment.put("PATH", ROOT + ":" + System.getenv("PATH"));
-        return run(Duration.ofMinutes(2), environment, "bash", "-c", line);
+        environment.putAll(variables);
+        return environment;
     }
 
     public static Ran shell(String script) {
@@ -214,19 +222,14 @@ public final class TestVolume implements AutoCloseable {
         return rows;
     }
 
+    /// Kills the node, which is quicker than an orderly stop.
     @Override
     public void close() {
-        if (Files.isDirectory(state)) {
-            var down = cairn("down", "--state", state.toString());
-            if (down.code() != 0) killLeftovers();
+        try {
+            scratch.close();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
         }
-        run(Duration.ofSeconds(20), Map.of(), "umount", "-l", mount.toString());
-        deleteTree(base);
-    }
-
-    // A node that does not stop when told to is found by the state directory in its command line.
-    private void killLeftovers() {
-        Scratch.processesNaming(state).forEach(ProcessHandle::destroyForcibly);
     }
 
     static void deleteTree(Path top) {

@@ -1,9 +1,11 @@
 #!/bin/bash
 # Bind mounts on the host and in other mount namespaces, through kills and stops of their node: see RebindTest.
 #
-#   binds.sh CAIRN DIR
+#   binds.sh CAIRN DIR RESIDENT_CAIRN
+#
+# RESIDENT_CAIRN runs outside this mount namespace, so it only asks the node.
 set -Eeuo pipefail
-cairn=$1 dir=$2
+cairn=$1 dir=$2 resident=$3
 cd "$dir"
 trap '((BASH_SUBSHELL)) || { echo "line $LINENO has failed"; cat out status; tail -n 20 state/node.log; }' ERR
 trap 'jobs -pr | xargs -r kill; "$cairn" down --lazy --state state; umount -Rl host' EXIT
@@ -15,7 +17,7 @@ mkdir host/{archive,other,rw,ro,foreign}
 archive=$dir/host/archive
 
 up() { "$cairn" up --state state "$@" "$archive" >out; }
-status() { "$cairn" status --state state >status || true; }
+status() { "$resident" status --state state >status || true; }
 crash() {    # STATE
     local pid
     pid=$(tr -cd '0-9,' <"$1/running.json" | cut -d , -f 1)

@@ -1,9 +1,11 @@
 #!/bin/bash
 # Services and containers with restricted mounts, through a kill and a stop of their node: see RebindTest.
 #
-#   sandboxes.sh CAIRN DIR
+#   sandboxes.sh CAIRN DIR RESIDENT_CAIRN
+#
+# RESIDENT_CAIRN runs outside this mount namespace, so it only asks the node.
 set -Eeuo pipefail
-cairn=$1 dir=$2
+cairn=$1 dir=$2 resident=$3
 cd "$dir"
 trap '((BASH_SUBSHELL)) || { echo "line $LINENO has failed, called from ${BASH_LINENO[*]}"; cat out status; tail -n 20 state/node.log; }' ERR
 trap 'jobs -pr | xargs -r kill; "$cairn" down --lazy --state state; umount -icl "$dir/host"' EXIT
@@ -15,7 +17,7 @@ mkdir host/{archive,www}
 archive=$dir/host/archive
 
 up() { "$cairn" up --state state "$@" "$archive" >out; }
-status() { "$cairn" status --state state >./status || grep -q '^health' status; }
+status() { "$resident" status --state state >./status || grep -q '^health' status; }
 shows() { status && grep -q "$1" status; }
 lacks() { status && [ "$(grep -c "$1" status)" = 0 ]; }
 await() {
