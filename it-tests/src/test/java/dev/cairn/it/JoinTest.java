@@ -27,6 +27,7 @@ import org.junit.jupiter.api.Test;
 @Tag("cluster")
 class JoinTest {
     private static final long DISK_BYTES = 512 << 20;
+    private static final Executor OWN_THREAD = task -> Thread.ofPlatform().daemon().start(task);
 
     private final OwnedCluster cluster = new OwnedCluster();
     private final Map<String, byte[]> written = new HashMap<>();
@@ -134,24 +135,32 @@ class JoinTest {
         hasEverything(b);
     }
 
+    /// Both stories wait for over a minute, so they wait together.
     @Test
-    void aNodeThatCannotCommitEndsInTheDocumentedTime() throws IOException {
-        var a = cluster.machine("a");
-        var witness = cluster.machine("witness");
-        witness.join(a.found("--data-size", "512M"), "--witness").orFail();
+    void witnessesWaitForTheOnlyDiskUnlessTheyAreToldToEnd() throws IOException {
+        var ending = aNodeThatCannotCommitEndsInTheDocumentedTime();
+        witnessesKeepTheirVotesAndTheirClosedFilesWhileTheOnlyDiskIsAway();
+        ending.join();
+    }
+
+    private CompletableFuture<Void> aNodeThatCannotCommitEndsInTheDocumentedTime() throws IOException {
+        var dead = cluster.machine("dead");
+        var witness = cluster.machine("ending");
+        witness.join(dead.found("--data-size", "512M"), "--witness").orFail();
         Trickle.spendEarlyCommits(witness.mount);
         write(witness, "before");
         Files.writeString(witness.mount.resolve("before"), "not committed");
-        a.kill();
+        dead.kill();
 
         ProcessHandle.of(witness.pid()).orElseThrow().destroy();
 
-        Scratch.await(Duration.ofSeconds(130), "the end of the node", () -> !witness.state.nodeAlive());
-        assertThat(witness.status()).contains("its last commit has not finished");
+        return CompletableFuture.runAsync(() -> {
+            Scratch.await(Duration.ofSeconds(130), "the end of the node", () -> !witness.state.nodeAlive());
+            assertThat(witness.status()).contains("its last commit has not finished");
+        }, OWN_THREAD);
     }
 
-    @Test
-    void witnessesKeepTheirVotesAndTheirClosedFilesWhileTheOnlyDiskIsAway() throws IOException {
+    private void witnessesKeepTheirVotesAndTheirClosedFilesWhileTheOnlyDiskIsAway() throws IOException {
         var a = cluster.machine("a");
         var waiting = cluster.machine("waiting");
         waiting.join(a.found("--data-size", "512M"), "--witness").orFail();
@@ -163,12 +172,11 @@ class JoinTest {
         waiting.kill();
         a.kill();
 
-        Executor ownThread = task -> Thread.ofPlatform().daemon().start(task);
-        var first = CompletableFuture.supplyAsync(waiting::up, ownThread);
+        var first = CompletableFuture.supplyAsync(waiting::up, OWN_THREAD);
         Scratch.await(Duration.ofMinutes(3), "a server", () -> waiting.status().contains("has the server"));
         Awaitility.await("a node that waits for over a minute").during(Duration.ofSeconds(65)).atMost(Duration.ofSeconds(85))
                 .until(() -> waiting.state.nodeAlive() && !MountTable.read().cairnAt(waiting.mount));
-        var second = CompletableFuture.supplyAsync(waiting::up, ownThread);
+        var second = CompletableFuture.supplyAsync(waiting::up, OWN_THREAD);
         a.up().orFail();
         second.join().orFail();
         Scratch.await(Duration.ofMinutes(3), "the end of the first command", first::isDone);
@@ -177,7 +185,7 @@ class JoinTest {
         // The majority stays when the only disk goes. A file that was closed then would be lost with its machine's shutdown.
         Files.writeString(waiting.mount.resolve("closed"), "before");
         a.cairn("down", "--state", a.state.dir()).orFail();
-        var late = CompletableFuture.supplyAsync(() -> TestVolume.shell("echo after >'%s/late'".formatted(waiting.mount)), ownThread);
+        var late = CompletableFuture.supplyAsync(() -> TestVolume.shell("echo after >'%s/late'".formatted(waiting.mount)), OWN_THREAD);
         Awaitility.await("a write that waits for the disk").during(Duration.ofSeconds(3)).until(() -> !late.isDone());
         a.up().orFail();
         late.join().orFail();
