@@ -14,10 +14,12 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/// A real node and a real agent with the policy that `tier add` writes. The test waits twice for the minute of `copy.after`.
+/// A real node and a real agent with the policy that `tier add` writes. The test skips the first minute of `copy.after`, and
+/// waits for the second one.
 @Tag("slow")
 class DefaultPolicyTest {
     private static final Duration PATIENCE = Duration.ofMinutes(3);
+    private static final Duration COPY_AFTER = Duration.ofMinutes(1);
     private static final String PROGRAMS = """
             exec >>app.log
             mv app.log app.log.1; echo new >app.log; mv 'New folder' scans; rm -r old; sync .
@@ -28,17 +30,25 @@ class DefaultPolicyTest {
     @Test
     void busy_files_delay_only_themselves_and_a_stopped_agent_shows(@TempDir Path dir) throws Exception {
         assumeTrue(ThisUser.isRoot(), "an agent needs root");
-        try (var volume = TestVolume.create("128M", "256M")) {
-            var mount = volume.mount.toString();
+        DebianTool.assumeInstalled("gcc", "gcc libc6-dev");
+        try (var cluster = new OwnedCluster()) {
+            // Only the node has this clock. It is behind until the first files are written.
+            var clock = new MovedClock(cluster.scratch, dir.resolve("store"));
+            clock.advance(COPY_AFTER.negated());
+            cluster.addToEnvironment(clock.environment());
+            var machine = cluster.machine("a");
+            machine.up("--meta-size", "128M", "--data-size", "256M").orFail();
+            var mount = machine.mount.toString();
             var store = dir.resolve("store").toString();
             TestVolume.cairn("tier", "add", "cold", store, mount).orFail();
             TestVolume.shell("cd '" + mount + "'; mkdir old 'New folder'; echo first | tee old/file app.log report").orFail();
+            clock.advance(COPY_AFTER);
             var agent = new ProcessBuilder(TestVolume.launcher(), "tier", "run", "cold", mount).redirectErrorStream(true)
                     .redirectOutput(dir.resolve("agent.log").toFile()).start();
             var running = new ArrayList<>(List.of(agent));
             try {
                 awaitInStore(store, "report");
-                running.add(new ProcessBuilder("bash", "-ec", PROGRAMS).directory(volume.mount.toFile()).start());
+                running.add(new ProcessBuilder("bash", "-ec", PROGRAMS).directory(machine.mount.toFile()).start());
                 awaitInStore(store, "thesis");
                 awaitInStore(store, "scans/0");
                 var out = dir.resolve("out");
@@ -51,12 +61,12 @@ class DefaultPolicyTest {
                 TestVolume.cairn("tier", "status", mount).orFail();
 
                 TestVolume.shell("kill -STOP " + agent.pid()).orFail();
-                awaitStatus(volume, "the oldest uncopied change has been due for ([2-5][0-9] s|[12] min)");
+                awaitStatus(machine, "the oldest uncopied change has been due for ([2-5][0-9] s|[12] min)");
                 TestVolume.shell("kill -CONT " + agent.pid()).orFail();
                 assertThat(agent.waitFor(Duration.ofSeconds(3))).as("the agent ends when it is continued").isFalse();
 
-                Files.delete(volume.mount.resolve(".cairn/tiers/cold/policy.conf"));
-                awaitStatus(volume, "tier-missing");
+                Files.delete(machine.mount.resolve(".cairn/tiers/cold/policy.conf"));
+                awaitStatus(machine, "tier-missing");
             } finally {
                 for (var process : running) {
                     var children = process.descendants().toList();
@@ -67,9 +77,9 @@ class DefaultPolicyTest {
         }
     }
 
-    private static void awaitStatus(TestVolume volume, String pattern) {
+    private static void awaitStatus(OwnedCluster.Machine machine, String pattern) {
         Awaitility.await().atMost(PATIENCE).pollInterval(Duration.ofSeconds(2)).untilAsserted(() ->
-                assertThat(TestVolume.cairn("status", "--state", volume.state.toString()).out()).containsPattern(pattern));
+                assertThat(machine.status()).containsPattern(pattern));
     }
 
     private static void awaitInStore(String store, String path) {
