@@ -24,7 +24,7 @@ import org.awaitility.pollinterval.PollInterval;
 /// also after a failure.
 public final class Scratch implements AutoCloseable {
     /// Most conditions run a command, which takes CPU time from the nodes that the test waits for.
-    private static final PollInterval BACKOFF = (count, _) -> Duration.ofMillis(Math.min(50 + 50L * count, 700));
+    public static final PollInterval BACKOFF = (count, _) -> Duration.ofMillis(Math.min(50 + 50L * count, 700));
 
     public final Path dir;
     private final List<Path> loops = new ArrayList<>();

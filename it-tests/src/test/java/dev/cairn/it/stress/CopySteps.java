@@ -153,7 +153,8 @@ final class CopySteps {
         var before = Files.readAttributes(path, "unix:size,ctime,lastModifiedTime");
         // Three replicas on three disks need another disk, whatever is compacted.
         if (!nodes.copies().getRebuildForecast().equals("needs_device")) {
-            Run.await("a compaction", () -> nodes.copies().getCompactionBytesLeft() > 0);
+            // The machine must leave before the compaction ends.
+            Run.awaiting("a compaction").pollInterval(Duration.ofMillis(100)).until(() -> nodes.copies().getCompactionBytesLeft() > 0);
             leave(run);
             makeWhole(run);
             Run.awaiting("room for a rebuild").untilAsserted(() -> assertThat(nodes.copies().getRebuildForecast()).isEqualTo("fits"));

@@ -332,7 +332,7 @@ public final class ProductionSite extends OwnedNodes {
 
     /// Repeats an assertion for up to three minutes. An error of the light program or the agent's end fails at once.
     public void await(String what, ThrowingRunnable assertion) {
-        Run.awaiting(what).pollInterval(Duration.ofMillis(500)).failFast(this::assertRunning).untilAsserted(assertion);
+        Run.awaiting(what).failFast(this::assertRunning).untilAsserted(assertion);
     }
 
     private void assertRunning() throws IOException {

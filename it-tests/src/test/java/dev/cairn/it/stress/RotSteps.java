@@ -11,6 +11,7 @@ import dev.cairn.proto.ScrubReport;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.stream.IntStream;
@@ -120,7 +121,8 @@ final class RotSteps {
             }
             case STOPPED_SCRUB -> {
                 orders.scrub("start&restart=true&rate=" + BALLAST_BYTES);
-                Run.await("a scrub among the snapshots", () -> {
+                // The scrub must be stopped before it ends.
+                Run.awaiting("a scrub among the snapshots").pollInterval(Duration.ofMillis(50)).until(() -> {
                     var report = orders.scrub("status");
                     return report.getState() != ScrubReport.State.RUNNING
                             || report.getDisksList().stream().anyMatch(disk -> disk.getReached().getSnapshot() > 0);

@@ -5,6 +5,7 @@ import static dev.cairn.it.stress.Answers.ok;
 
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.it.MemoryBucket;
+import dev.cairn.it.Scratch;
 import dev.cairn.it.posix.Linux;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.Space;
@@ -206,7 +207,7 @@ final class Run implements AutoCloseable {
 
     static ConditionFactory awaiting(String what) {
         return Awaitility.await(what).pollInSameThread().dontCatchUncaughtExceptions().pollDelay(Duration.ZERO)
-                .pollInterval(Duration.ofMillis(50)).atMost(WAIT_MAX);
+                .pollInterval(Scratch.BACKOFF).atMost(WAIT_MAX);
     }
 
     @Override
