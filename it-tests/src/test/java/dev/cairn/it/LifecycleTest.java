@@ -253,7 +253,7 @@ class LifecycleTest {
         var mount = volume.mount;
         TestVolume.shell("""
                 cd '%s'
-                git clone -q --no-hardlinks '%s' clone
+                git clone -q --depth 20 'file://%s' clone
                 git -C clone fsck --strict
                 git -C clone status --porcelain > changes; diff /dev/null changes
                 mkdir unpacked

@@ -3,9 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -55,7 +53,7 @@ class MountHelperTest {
             scratch.file("data", 256 << 20);
             scratch.folder("mnt");
             scratch.folder("overlay");
-            var ran = TestVolume.run(Duration.ofMinutes(4), Map.of("CAIRN_HEAP", "256m"), "unshare", "--mount", "bash", "-euc", script);
+            var ran = TestVolume.run(Duration.ofMinutes(4), TestVolume.SHORT_LIVED, "unshare", "--mount", "bash", "-euc", script);
             assumeTrue(!ran.err().contains("unshare failed"), ran.err());
             var lines = ran.orFail().out().lines().toList();
             assertThat(lines).as("%s", ran).hasSize(8);

@@ -16,7 +16,7 @@ class NodeEndTest {
     private static void run(String script) throws IOException {
         try (var scratch = new Scratch()) {
             var variables = Map.of("C", TestVolume.launcher(), "T", scratch.dir.toString(), "PORT", String.valueOf(Scratch.freePort()),
-                    "CAIRN_HEAP", "192m");
+                    "CAIRN_HEAP", "192m " + TestVolume.QUICK_START);
             TestVolume.run(Duration.ofMinutes(4), variables, "bash", "-euxc", """
                     truncate -s 4G $T/meta $T/data
                     mkdir $T/mnt
@@ -100,7 +100,7 @@ class NodeEndTest {
         run("""
                 mkdir $T/tmp
                 cp "$(dirname $C)/node/target/cairn-node.jar" $T
-                CAIRN_JAR=$T/cairn-node.jar TMPDIR=$T/tmp $C prepare &
+                CAIRN_HEAP=192m CAIRN_JAR=$T/cairn-node.jar TMPDIR=$T/tmp $C prepare &
                 until ls $T/tmp/*/*/state/running.json; do kill -0 $!; sleep 0.5; done
                 kill $!
                 wait $! || [ $? = 143 ]
@@ -136,7 +136,7 @@ class NodeEndTest {
     void attributes_larger_than_the_heap_are_listed_and_deleted() throws IOException {
         run("""
                 $C mkfs -Q 0,127.0.0.1,$PORT $T/meta $T/data
-                $MOUNT
+                CAIRN_HEAP=192m $MOUNT
                 python3 - <<'END'
                 import os, time
                 os.chdir(os.environ["T"] + "/mnt")
