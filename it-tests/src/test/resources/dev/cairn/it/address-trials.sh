@@ -129,7 +129,7 @@ stalls() {
 fill_volume() {
     refused 'No space left' on a 'fallocate -l $(($(df -B1 --output=avail /archive | tail -n 1) * 19 / 20)) /archive/filler
         cat /dev/zero >/archive/rest'
-    await status_has a data-low
+    await_status a data-low
 }
 
 # The leader loses a disk, because its machine dies next, and the volume has only two replicas.

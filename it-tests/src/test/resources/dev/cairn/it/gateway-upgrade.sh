@@ -54,6 +54,7 @@ upgrade() {    # HOST DIR [OPTION...]
     local began=$EPOCHREALTIME
     if ! cmp -s "$repository/node/target/cairn-node.jar" "$W/$1/opt/cairn/cairn-node.jar"; then
         install -p -t "$W/$1/opt/cairn" "$repository"/{cairn,node/target/cairn-node.jar}
+        find "$repository/node/target" -maxdepth 1 -name 'cairn-node*.aot' -exec install -p -t "$W/$1/opt/cairn" {} +
         on "$1" 'cp /root/package/usr/lib/systemd/system/* /units/; systemctl daemon-reload'
     fi
     on "$1" "cairn restart ${*:3} $2"
@@ -63,7 +64,7 @@ upgrade() {    # HOST DIR [OPTION...]
 }
 
 upgrade_is_complete() {
-    await status_has a '^cluster +ok'
+    await_status a '^cluster +ok'
     if status_has a '\b0\.8\.'; then return 1; fi
     on a 'cairn upgrade --format 6 /archive; cairn check /archive'
     await_writers

@@ -10,7 +10,7 @@ trap 'tail -n 40 $(find "$W/a" -name node.log) "$W"/a/var/log/{units,samba/log.s
 boot a
 cat >"$W/a/etc/environment" <<END
 PATH=${1@Q}:\$PATH JAVA_HOME=${SHARED[1]@Q} CAIRN_JAR=${1@Q}/node/target/cairn-node.jar
-CAIRN_HEAP='300m -XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining'
+CAIRN_HEAP=${small_heap@Q}
 AWS_EC2_METADATA_DISABLED=true
 END
 # What the packages of Cairn and of the servers would have installed.

@@ -8,6 +8,9 @@
 declare -A outer init
 group=$(findmnt -nt cgroup2 -o TARGET | head -n 1)$(sed -n 's/^0:://p' /proc/self/cgroup)/cairn-hosts-$$
 mkdir "$group"
+# A CAIRN_HEAP for the hosts' nodes, with the options of TestVolume.QUICK_START.
+small_heap='300m -XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining'
+small_heap+=' -XX:-BytecodeVerificationRemote -XX:MetaspaceSize=256m -XX:ReservedCodeCacheSize=240m'
 
 await() {    # COMMAND...
     local end=$((SECONDS + 180))

@@ -8,7 +8,7 @@ here=$(dirname "$(readlink -f "$0")") repository=$1 versitygw=$3
 W=$2 SHARED=("$1" "$("$1/cairn" java-home)")
 ADDRESS=10.78.0.100 protocols=(smb nfs ${versitygw:+s3})
 export S3_KEY='' AWS_EC2_METADATA_DISABLED=true
-installer=install_packages small_heap='300m -XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining'
+installer=install_packages
 for part in hosts address-trials debian-13 gateway-upgrade; do
     # shellcheck source=/dev/null
     . "$here/$part.sh"
@@ -19,6 +19,9 @@ in_network() { nsenter -t "$switch" -n "$@"; }
 client() { in_network timeout 200 /usr/bin/python3 -B "$here/address_clients.py" "$@"; }
 smb() { in_network smbclient -s /dev/null -U alice%secret "//$1/shared" -c "$2"; }
 status_has() { on "$1" "cairn status ${3-} /archive >/root/status || true; grep -E ${2@Q} /root/status"; }
+# Each look starts a JVM.
+status_has_or_rest() { status_has "$@" || { sleep 2; false; }; }
+await_status() { await status_has_or_rest "$@"; }
 
 refused() {    # TEXT COMMAND...
     if "${@:2}" >"$W/said" 2>&1; then echo "not refused: ${*:2}"; return 1; fi
@@ -90,7 +93,7 @@ refusals_change_nothing() {
 
 enable_all() {
     follow a Enable
-    await status_has b address-no-standby
+    await_status b address-no-standby
     refused 'the other gateways serve' on b 'cairn gateway enable 10.78.0.101 /archive'
     follow b Enable
     follow c Enable
@@ -135,7 +138,7 @@ mistakes_reach_no_server() {
         on b "sed -i '\$d' /archive/.cairn/gateway/$file"
     done
     on a 'cp /etc/ctdb/ctdb.conf{.before-cairn,}'
-    await status_has c 'gateway-failing: .*ctdb.conf has been replaced'
+    await_status c 'gateway-failing: .*ctdb.conf has been replaced'
     refused 'still runs' on a 'cairn gateway disable --node b /archive'
     on c 'useradd carol; smbpasswd -s -a carol' <<<$'secret\nsecret'
     refused 'has an account on another gateway' on b 'cairn gateway user add carol /archive'
@@ -170,14 +173,14 @@ disable_all() {
     on a '[ -z "$(ls /var/lib/ctdb/persistent)" ]'
     on b 'systemctl stop cairn-gateway'
     on c 'systemctl stop cairn-gateway'
-    await status_has a address-no-holder
+    await_status a address-no-holder
     on a 'curl -sf localhost:9477/ready'
     follow b Undo
     follow c Undo
     follow c Undo
     holders >"$W/holders"
     [ ! -s "$W/holders" ]
-    await status_has a '^cluster +(ok|warning)'
+    await_status a '^cluster +(ok|warning)'
 }
 
 start_single_gateway() {
