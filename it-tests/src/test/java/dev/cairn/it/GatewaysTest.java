@@ -9,26 +9,31 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
-import java.util.Map;
 import java.util.SplittableRandom;
+import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
-/// The guides' commands start Samba and NFS-Ganesha under a real systemd, with the files of deploy/, and real clients use them.
-/// The long form adds versitygw, which takes minutes to build.
+/// The guides' commands start Samba, NFS-Ganesha and versitygw under a real systemd, with the files of deploy/, and real clients use them.
 @Tag("slow")
 @Tag("split")
+// The script and the first build of versitygw have limits of their own, which together exceed the usual one.
+@Timeout(value = 3, unit = TimeUnit.HOURS)
 class GatewaysTest {
+    static final boolean LONG = Boolean.getBoolean("cairn.long");
     private static final Path ROOT = TestVolume.repositoryRoot();
-    private static final boolean WITH_S3 = Boolean.getBoolean("cairn.long");
+
+    /// SMB and NFS are always served. The long form serves S3 in every test.
+    enum Protocols { WITH_S3, WITHOUT_S3 }
 
     @Test
     void the_recipes_serve_their_clients() throws IOException {
-        var steps = WITH_S3 ? "mount s3_needs_the_option join smb nfs uploads s3 s3_tier restart crash s3_crash"
-                : "mount join smb nfs uploads restart crash";
-        run(Stream.of(steps.split(" ")).map(step -> "gateways.py " + step));
+        DebianTool.assumeInstalled("rclone", "rclone");
+        var steps = "mount s3_needs_the_option join smb nfs uploads s3 s3_tier restart crash s3_crash";
+        run(Protocols.WITH_S3, Stream.of(steps.split(" ")).map(step -> "gateways.py " + step));
     }
 
     /// The last round is an omission: it goes without the mount option, and has to find a loss.
@@ -40,40 +45,43 @@ class GatewaysTest {
         var steps = new ArrayList<>(List.of("make_cluster", "start_gateways", "count_commits"));
         faults.forEach(fault -> steps.add("play %s %d".formatted(fault, random.nextInt(1 << 30))));
         steps.add("omit_the_option " + random.nextInt(1 << 30));
-        run(steps.stream().map(step -> "acknowledgements.py " + step));
+        run(Protocols.WITHOUT_S3, steps.stream().map(step -> "acknowledgements.py " + step));
     }
 
-    private static void run(Stream<String> steps) throws IOException {
-        run("gateways.sh", steps);
+    private static void run(Protocols protocols, Stream<String> steps) throws IOException {
+        run("gateways.sh", Duration.ofMinutes(14), protocols, steps);
     }
 
     /// The script gets the repository, a directory, versitygw and the steps.
-    static void run(String script, Stream<String> steps) throws IOException {
+    static void run(String script, Duration limit, Protocols protocols, Stream<String> steps) throws IOException {
         BootTest.needsNamespaces();
         DebianTool.assumeThere("smbd", "samba samba-vfs-modules");
         DebianTool.assumeThere("smbclient", "smbclient");
         DebianTool.assumeThere("ganesha.nfsd", "nfs-ganesha-vfs");
         DebianTool.assumeThere("nfs-ls", "libnfs-utils");
-        if (WITH_S3) {
-            DebianTool.assumeInstalled("rclone", "rclone");
+        String versitygw = "";
+        if (LONG || protocols == Protocols.WITH_S3) {
             assumeTrue(TestVolume.shell("/usr/bin/python3 -c 'import boto3' || apt-get install -y -qq python3-boto3").code() == 0,
                     "boto3 is not installed and cannot be: apt-get install python3-boto3");
+            versitygw = versitygw().toString();
         }
         try (var scratch = new Scratch()) {
-            var arguments = Stream.concat(Stream.of(ROOT, scratch.dir, WITH_S3 ? versitygw() : ""), steps).toArray();
-            System.out.println(TestVolume.program(Duration.ofMinutes(WITH_S3 ? 60 : 14), "bash", script, arguments).orFail().out());
+            var arguments = Stream.concat(Stream.of(ROOT, scratch.dir, versitygw), steps).toArray();
+            System.out.println(TestVolume.program(LONG ? Duration.ofHours(2) : limit, "bash", script, arguments).orFail().out());
         }
     }
 
-    /// Builds the guide's version, once.
+    /// Builds the guide's version, once. Skips the test if the machine cannot build it.
     private static Path versitygw() throws IOException {
         var module = Pattern.compile("go install (\\S+/(\\S+))").matcher(Files.readString(ROOT.resolve("docs/guides/s3.md")))
                 .results().findFirst().orElseThrow();
         Path program = Path.of(System.getProperty("user.home"), ".cache/cairn-tests", module.group(2), "versitygw");
         if (!Files.exists(program)) {
-            DebianTool.assumeThere("go", "golang-go");
-            TestVolume.run(Duration.ofMinutes(14), Map.of("GOBIN", program.getParent().toString()),
-                    "go", "install", module.group(1)).orFail();
+            DebianTool.assumeInstalled("go", "golang-go");
+            var built = TestVolume.program(Duration.ofMinutes(14), "bash", "go-program.sh", module.group(1), program.getParent());
+            System.out.println(built.err());
+            assumeTrue(built.code() == 0,
+                    () -> module.group(2) + " cannot be fetched or built: " + built.err().lines().reduce("", (_, last) -> last));
         }
         return program;
     }
