@@ -15,13 +15,14 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Git and SQLite work on a production site for a week. On the last day the store refuses one database, and then the site burns down.
-/// The programs take all the CPU time that they get, so the test is exclusive.
 @Tag("slow")
-@Tag("exclusive")
+@Tag("cluster")
 class ProductionWeekTest {
     private static final int GOOD_DAYS = 6;
-    /// The programs never pause, and would fill the usual site on an idle machine: see docs/design/stress-test.md.
+    /// The week would nearly fill the usual site: see docs/design/stress-test.md.
     private static final int FULL_PERCENT = 55;
+    /// Without a pause the programs take all the CPU time that the agent needs. `TierPointsTest` runs them so.
+    private static final String PACED_WORK = "PAUSE_SECONDS=0.5\n" + TierPointsTest.WORK;
     /// The programs run until the week ends, so the test's own time limit is the one that counts.
     private static final Duration PROGRAMS_MAX = Duration.ofHours(1);
 
@@ -74,7 +75,7 @@ class ProductionWeekTest {
 
     private void passWeek(ProductionSite site, Path work) throws IOException {
         bash(work, TierPointsTest.BEGIN);
-        var programs = CompletableFuture.supplyAsync(() -> bash(PROGRAMS_MAX, work, TierPointsTest.WORK));
+        var programs = CompletableFuture.supplyAsync(() -> bash(PROGRAMS_MAX, work, PACED_WORK));
         try {
             for (int day = 0; day < GOOD_DAYS; day++) {
                 awaitCommit(site, programs);

@@ -44,17 +44,19 @@ class TierPointsTest {
             done
             mknod -m 666 null c 1 3; ln -s repo link; echo old >rests; python3 -c 'import os; os.setxattr("rests", "user.colour", b"blue")'
             """;
+    /// Each program rests for `$PAUSE_SECONDS` in the middle of each change, so that a snapshot still finds changes unfinished.
     static final String WORK = """
             for mode in wal delete; do
-                python3 -c 'import os, sqlite3, sys
+                python3 -c 'import os, sqlite3, sys, time
             db = sqlite3.connect(sys.argv[1])
             while not os.path.exists(os.environ["OUTSIDE"] + "/stop"):
                 with db:
                     db.execute("insert into t values(1, randomblob(200))")
-                    db.execute("update total set n = n + 1")' $mode.db & pids+=" $!"
+                    time.sleep(float(sys.argv[2]))
+                    db.execute("update total set n = n + 1")' $mode.db ${PAUSE_SECONDS-0} & pids+=" $!"
             done
             for ((i = 0; ; i++)); do
-                echo $i >>repo/notes; git -C repo add .
+                echo $i >>repo/notes; git -C repo add .; sleep ${PAUSE_SECONDS-0}
                 git -C repo -c maintenance.auto=0 -c user.name=x -c user.email=x@example.org commit -qm $i
                 echo >>"$OUTSIDE/commits"; [ ! -e "$OUTSIDE/stop" ] || break
             done
