@@ -26,7 +26,6 @@ import org.junit.jupiter.api.Timeout;
 /// acknowledged still there when the disk is well again.
 @Timeout(300)
 @Tag("slow")
-@Tag("exclusive")
 class FullAndFailingTest {
     private static final long META = 256L << 20, DATA = 1L << 30;
 
@@ -61,6 +60,10 @@ class FullAndFailingTest {
 
     private TestVolume.Ran sync() {
         return TestVolume.cairn("sync", mount.toString());
+    }
+
+    private static void dropCache(Path file) {
+        TestVolume.shell("dd if='%s' iflag=nocache count=0 status=none".formatted(file)).orFail();
     }
 
     private static byte[] random(int bytes, long seed) {
@@ -99,7 +102,8 @@ class FullAndFailingTest {
         try (var cut = new RandomAccessFile(data.toFile(), "rw")) {
             cut.setLength(7 << 20);
         }
-        TestVolume.shell("echo 1 > /proc/sys/vm/drop_caches").orFail();
+        dropCache(mount.resolve("before"));
+        dropCache(mount.resolve("again"));
         assertThat(Files.readAllBytes(mount.resolve("before"))).isEqualTo(random(5 << 20, 1));
         assertThat(TestVolume.shell("cat '%s'/again > /dev/null".formatted(mount)).err()).contains("Input/output error");
         Files.createDirectory(mount.resolve("another"));
@@ -137,7 +141,8 @@ class FullAndFailingTest {
         Scratch.refused(TestVolume.cairn("sync", mount.toString()), mount + " could not be committed");
         Scratch.refused(TestVolume.cairn("umount", mount.toString()), mount + " is unmounted, but its last changes are lost", data.toString());
         Files.delete(filler);
-        TestVolume.shell("echo 3 > /proc/sys/vm/drop_caches").orFail();
+        dropCache(data);
+        dropCache(meta);
         mount(meta, data);
         assertThat(Files.readAllBytes(mount.resolve("before"))).isEqualTo(random(5 << 20, 1));
         acknowledged(mount.resolve("after"), random(100_000, 3));
