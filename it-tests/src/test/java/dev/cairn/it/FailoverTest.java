@@ -23,7 +23,7 @@ import org.junit.jupiter.api.Test;
 /// `-Dcairn.long` ends ten servers and plays fifty histories; `-Dcairn.kills=N` and `-Dcairn.histories=N` say how many, and
 /// `-Dcairn.seed=N` which.
 @Tag("slow")
-@Tag("exclusive")
+@Tag("cluster")
 class FailoverTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final int KILLS = Integer.getInteger("cairn.kills", LONG ? 10 : 1);

@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 
 /// Two of three machines with disks cannot reach each other, while the third reaches both, or only one of them.
 @Tag("slow")
-@Tag("exclusive")
+@Tag("cluster")
 class PartialCutTest {
     private static final int MACHINES = 3;
     private static final Duration WITHIN = Duration.ofSeconds(90);
