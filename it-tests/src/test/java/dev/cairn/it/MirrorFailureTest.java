@@ -28,7 +28,7 @@ class MirrorFailureTest {
         sites = new TwoSites(directory);
         sites.grantNoSnapshotLeases();
         mirror = sites.target.resolve("copy");
-        sites.shell("mkdir source/photos; for n in $(seq 5); do echo $n >source/photos/$n; done; head -c 4M /dev/urandom >source/large");
+        sites.shell("mkdir source/photos; for n in $(seq 5); do echo $n >source/photos/$n; done; mib 4 urandom >source/large");
     }
 
     @AfterEach
@@ -60,7 +60,7 @@ class MirrorFailureTest {
 
     private void exceedQuota() {
         sites.cairn("quota", "set", "--user", "1234", "--size", "1M", sites.target).orFail();
-        sites.shell("cd source; mv photos pictures; mkdir dump; for n in 1 2 3; do head -c 1M /dev/zero >dump/$n; done; chown 1234 dump/*");
+        sites.shell("cd source; mv photos pictures; mkdir dump; for n in 1 2 3; do mib 1 zero >dump/$n; done; chown 1234 dump/*");
         assertFails(tryPull(), "cannot update dump/", "quota", "pull again");
     }
 
@@ -123,7 +123,7 @@ class MirrorFailureTest {
 
     @Test
     void a_refused_promotion_leaves_the_mirror_as_it_was() throws IOException {
-        sites.shell("head -c 30M /dev/zero >source/film");
+        sites.shell("mib 30 zero >source/film");
         var earlier = pull().getSnapshot();
         // The reader keeps the blocks in a live file, so the restore would have to copy them.
         try (var _ = Files.newInputStream(sites.target.resolve("copy/film"))) {

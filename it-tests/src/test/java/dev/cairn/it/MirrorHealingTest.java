@@ -165,7 +165,7 @@ class MirrorHealingTest {
             pullWithOldVersion();
             tiered.archive();
             assertThat(tiered.agent.stat("a-film").getOnlineBlocks()).isZero();
-            sites.shell("head -c 40M /dev/urandom >%s/large".formatted(tiered.mount));
+            sites.shell("mib 40 urandom >%s/large".formatted(tiered.mount));
             pullWithOldVersion();
             var recovery = bucket.loseAll();
             assertThatThrownBy(() -> sites.pull(mirror, TwoSites.killAt(PullObserver.Step.FETCHING, 100), () -> sites.connect(in -> in)))

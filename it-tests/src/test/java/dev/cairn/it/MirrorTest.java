@@ -36,7 +36,7 @@ class MirrorTest {
         sites = new TwoSites(directory);
         sites.grantNoSnapshotLeases();
         mirror = sites.target.resolve("copy");
-        sites.shell("mkdir source/photos; for n in $(seq 20); do echo $n >source/photos/$n; done; head -c 4M /dev/urandom >source/large");
+        sites.shell("mkdir source/photos; for n in $(seq 20); do echo $n >source/photos/$n; done; mib 4 urandom >source/large");
     }
 
     @AfterEach
@@ -121,7 +121,7 @@ class MirrorTest {
         pull();
         var before = TwoSites.describe(mirror);
         sites.shell("fallocate -l %d target/filler".formatted(sites.target.toFile().getUsableSpace() - 26 * MIB));
-        sites.shell("cd source; mv photos pictures; head -c 30M /dev/zero >huge; echo new >new");
+        sites.shell("cd source; mv photos pictures; mib 30 zero >huge; echo new >new");
         Scratch.refused(tryPull(), "huge", "volume is full");
         assertThat(TwoSites.describe(mirror)).isEqualTo(before);
         var status = sites.cairn("mirror", "status", sites.target);
@@ -150,7 +150,7 @@ class MirrorTest {
     void a_pull_goes_on_within_a_file_even_if_that_has_changed_meanwhile() throws IOException {
         kill(PullObserver.Step.FETCHING, 11);
         assertThat(pull().getContentBytes()).isEqualTo(MIB + 51);
-        sites.shell("head -c 12M /dev/urandom >source/large");
+        sites.shell("mib 12 urandom >source/large");
         kill(PullObserver.Step.FETCHING, 43);
         sites.shell("echo changed 1<>source/large; fallocate -p -o 1M -l 1M source/large");
         assertThat(pull().getContentBytes()).isEqualTo(MIB + MIB / 4);
@@ -388,7 +388,7 @@ class MirrorTest {
     void an_offline_file_may_be_larger_than_the_sources_free_space() throws Exception {
         try (var tiered = new TieredVolume(sites.dir, 9, new MemoryBucket())) {
             sites.served = tiered.mount;
-            tiered.change("noise 66000000 >film");
+            tiered.change("noise 66000000 | dd of=film bs=1M iflag=fullblock");
             long freeBytes = tiered.mount.toFile().getUsableSpace();
             tiered.archive();
             Scratch.eventually(() -> assertThat(tiered.mount.toFile().getUsableSpace()).isGreaterThan(freeBytes + 60 * MIB));

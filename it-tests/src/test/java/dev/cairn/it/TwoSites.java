@@ -176,8 +176,12 @@ final class TwoSites implements AutoCloseable {
         return cairn(Stream.concat(Stream.of(words), Stream.of("--ssh", "bash " + dir.resolve("ssh"))).toArray());
     }
 
+    /// In the script, `mib COUNT DEVICE` prints so many MiB of a device. It needs few writes, whereas `head` makes hundreds for each MiB.
     String shell(String script) {
-        return TestVolume.run(Duration.ofMinutes(1), Map.of(), "bash", "-euc", "cd " + dir + "\n" + script).orFail().out().strip();
+        return TestVolume.run(Duration.ofMinutes(1), Map.of(), "bash", "-euc", """
+                mib() { dd if=/dev/$2 bs=1M count=$1 iflag=fullblock status=none; }
+                cd "$0"
+                """ + script, dir.toString()).orFail().out().strip();
     }
 
     /// Oldest first.
