@@ -15,8 +15,9 @@ import java.util.Optional;
 /// @param properties `-D` arguments for the tests
 /// @param budget     how long the whole command may take
 /// @param onlyPending leaves out the jobs that have passed on the present product code
+/// @param covering   leaves out the jobs that do not cover the [Change] since this revision, which may be the empty string
 record Options(Job.Part part, List<String> names, int rounds, boolean skipTests, Duration search, List<String> properties,
-        AllowedSkips skips, Shard shard, Optional<Duration> budget, boolean onlyPending, boolean onlyLists) {
+        AllowedSkips skips, Shard shard, Optional<Duration> budget, boolean onlyPending, boolean onlyLists, Optional<String> covering) {
     /// @param number counts from 1
     record Shard(int number, int count) {
         static Shard parse(String text) {
@@ -37,6 +38,7 @@ record Options(Job.Part part, List<String> names, int rounds, boolean skipTests,
         boolean skipTests = false;
         boolean onlyPending = false;
         boolean onlyLists = false;
+        Optional<String> covering = Optional.empty();
         int rounds = 1;
         AllowedSkips skips = AllowedSkips.ANY;
         Duration search = Duration.ZERO;
@@ -70,6 +72,9 @@ record Options(Job.Part part, List<String> names, int rounds, boolean skipTests,
                 skips = readSkips(++i < words.length ? words[i] : "");
             } else if (word.equals("--pending")) {
                 onlyPending = true;
+            } else if (word.equals("--covering")) {
+                boolean hasRevision = i + 1 < words.length && !words[i + 1].matches("-.*|all|slow|search");
+                covering = Optional.of(hasRevision ? words[++i] : "");
             } else if (word.equals("--list")) {
                 onlyLists = true;
             } else if (word.equals("-DskipTests")) {
@@ -84,7 +89,10 @@ record Options(Job.Part part, List<String> names, int rounds, boolean skipTests,
                 names.add(word);
             }
         }
-        return new Options(part, names, rounds, skipTests, search, properties, skips, shard, budget, onlyPending, onlyLists);
+        if (covering.isPresent() && part == Job.Part.QUICK && !names.isEmpty()) {
+            throw new IllegalArgumentException("--covering chooses among jobs, and not among classes: write ./test all JOB --covering");
+        }
+        return new Options(part, names, rounds, skipTests, search, properties, skips, shard, budget, onlyPending, onlyLists, covering);
     }
 
     static AllowedSkips readSkips(String file) {

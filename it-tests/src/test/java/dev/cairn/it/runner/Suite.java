@@ -10,6 +10,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.SplittableRandom;
 import java.util.concurrent.ExecutorCompletionService;
@@ -29,6 +30,8 @@ final class Suite {
     private final Rotation rotation;
     private final List<Job> jobs;
     private final List<Job> leftOut;
+    /// Why each job covers the change; empty without `--covering`.
+    private final Map<String, String> covering;
     private final JobProcess processes;
 
     private Suite(Options options) throws Exception {
@@ -36,13 +39,21 @@ final class Suite {
         List<TestClass> classes = TestClass.findAll(Path.of(""));
         List<Job> plan = Plan.of(classes, options);
         rotation = new Rotation(Results.read(Results.COMMITTED), Results.read(Results.LOCAL), Plan.fingerprints(plan, classes));
-        Predicate<Job> wanted = job -> !options.onlyPending() || rotation.whyPending(job, product).isPresent();
+        covering = options.covering().isPresent() ? jobsCovering(options.covering().get(), classes) : Map.of();
+        Predicate<Job> covers = job -> options.covering().isEmpty() || job.searches() || covering.containsKey(job.name());
+        Predicate<Job> wanted = covers.and(job -> !options.onlyPending() || rotation.whyPending(job, product).isPresent());
         leftOut = plan.stream().filter(job -> Plan.leavesOut(job, options)).filter(wanted).toList();
         leftOut.forEach(job -> report.leftOut(job.name()));
         List<Job> shard = rotation.shard(plan.stream().filter(job -> !Plan.leavesOut(job, options)).toList(), options.shard()).stream()
                 .filter(wanted).toList();
         jobs = options.budget().isPresent() ? rotation.mostUrgentFirst(shard, options.properties().hashCode()) : shard;
         processes = new JobProcess(options);
+    }
+
+    private static Map<String, String> jobsCovering(String revision, List<TestClass> classes) throws Exception {
+        var change = Change.of(Path.of("."), revision);
+        System.out.printf("changed files since %s: %d%n", change.since(), change.files().size());
+        return change.coveringJobs(Path.of("."), Plan.of(classes, Options.parse("all")));
     }
 
     static void main(String[] words) throws Exception {
@@ -56,8 +67,9 @@ final class Suite {
         }
         if (suite.options.onlyLists()) {
             Stream.concat(suite.jobs.stream(), suite.leftOut.stream()).sorted(Comparator.comparing(Job::name))
-                    .forEach(job -> System.out.printf("%-60s %s%s%n", job.name(),
+                    .forEach(job -> System.out.printf("%-60s %s%s%s%n", job.name(),
                             suite.rotation.whyPending(job, suite.product).orElse("has passed"),
+                            suite.covering.containsKey(job.name()) ? "; " + suite.covering.get(job.name()) : "",
                             suite.leftOut.contains(job) ? " (left out unless it is named)" : ""));
             return;
         }
