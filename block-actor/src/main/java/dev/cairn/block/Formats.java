@@ -22,6 +22,7 @@ public final class Formats {
     /// The highest format that this program opens.
     public static final int NEWEST = V6;
     private static final Pattern BEFORE_GATHERED_NEWS = Pattern.compile("0\\.[0-8]\\b");
+    private static final Pattern BEFORE_REPORTED_READERS = Pattern.compile("0\\.[0-9]\\b");
 
     private Formats() {}
 
@@ -45,6 +46,11 @@ public final class Formats {
     /// could not say so, because an older slot refuses a read-only client's unknown fields.
     public static boolean knowsGatheredNews(String version) {
         return !BEFORE_GATHERED_NEWS.matcher(versionOfField(version)).lookingAt();
+    }
+
+    /// Whether a mount of this version tells a restore of its readers, and refuses to open a file that a restore has removed.
+    public static boolean reportsReaders(String version) {
+        return !BEFORE_REPORTED_READERS.matcher(versionOfField(version)).lookingAt();
     }
 
     /// Why this program refuses a volume of a higher format.

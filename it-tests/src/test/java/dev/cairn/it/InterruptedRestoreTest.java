@@ -5,10 +5,13 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
+import dev.cairn.proto.RestoreHoldChange.Outcome;
+import dev.cairn.trees.restore.RestoreHolder;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -52,7 +55,7 @@ class InterruptedRestoreTest {
         return TestVolume.cairn("status", "--state", volume.state.toString()).out();
     }
 
-    /// A descriptor with O_PATH is no open file, but keeps the blocks of the file. So the restore waits where the name is missing.
+    /// A descriptor with O_PATH is no open file, but delays the file's blocks. So the restore waits where the name is missing.
     private static String whileTheNameIsMissing(String words, String file, String script) throws IOException {
         try (var _ = HeldFile.open(volume.mount.resolve(file))) {
             return shell("$launcher snapshot restore %s & while [ -e %s ]; do kill -0 $!; sleep .05; done; %s"
@@ -94,6 +97,27 @@ class InterruptedRestoreTest {
 
         assertThat(shell("cairn snapshot restore again again; diff -r again .snapshots/again/again; cairn snapshot delete again ."))
                 .contains("copied 0B");
+    }
+
+    /// The first run stalls where it waits for blocks. The test's own hold stands for a later run over a part of its files.
+    @Test
+    void a_stalled_run_stops_when_it_resumes_beside_a_later_one() throws IOException {
+        shell("mkdir -p stalled/sub; head -c 1M /dev/urandom >stalled/file; cairn snapshot create stalled .; echo junk 1<>stalled/file");
+        long pid = Long.parseLong(whileTheNameIsMissing("--no-snapshot stalled stalled >../said 2>&1", "stalled/file",
+                "kill -STOP $!; echo $!").strip());
+        var first = ProcessHandle.of(pid).orElseThrow();
+        var names = List.of(Path.of("stalled"), Path.of("sub"));
+        try (var later = new RestoreHolder(volume.mount.resolve(".snapshots/stalled"), names, false, 2, _ -> {})) {
+            shell("kill -CONT " + pid);
+            Scratch.eventually(() -> assertThat(shell("cat ../said")).containsAnyOf("restored ", "stays held"));
+            assertThat(shell("ls stalled")).isEqualTo("sub\n");
+            Scratch.eventually(() -> assertThat(shell("cat ../said")).contains("has begun meanwhile"));
+            later.end(Outcome.COMPLETE);
+        } finally {
+            first.destroyForcibly();
+        }
+        shell("cairn snapshot restore --no-snapshot stalled stalled; diff -r stalled .snapshots/stalled/stalled");
+        shell("cairn snapshot delete stalled .");
     }
 
     /// The linked file goes before any temporary file is made.

@@ -8,13 +8,16 @@ import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.FreeDonor;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.MapExtentsReply;
 import dev.cairn.proto.RestoreHoldChange.Outcome;
 import dev.cairn.proto.RestoreStep;
 import dev.cairn.proto.SnapshotRestored;
+import dev.cairn.proto.TakeBackBlocks;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.ScratchFile;
+import dev.cairn.transaction.Errno;
 import dev.cairn.trees.restore.RestoreExecutor;
 import dev.cairn.trees.restore.RestoreHolder;
 import dev.cairn.trees.restore.RestorePlan;
@@ -107,21 +110,57 @@ class TakeBackTest extends OnTwoMounts {
         return cairn(b, "snapshot", "list").orFail().out();
     }
 
-    /// A descriptor with O_PATH is no open file, but keeps the file's blocks.
+    /// A descriptor with O_PATH is no open file, and no mount can see it.
     @Test
-    void a_restore_whose_blocks_do_not_come_copies_nothing_and_keeps_its_hold_for_the_undo() throws IOException {
+    void descriptors_with_o_path_keep_no_blocks_from_a_restore() throws IOException {
         overwritePartly();
-        try (var _ = HeldFile.open(a.resolve("t/file"))) {
-            var run = cairn(a, "snapshot", "restore", "good", "t");
-            assertThat(run.code()).isOne();
-            assertThat(run.out() + run.err()).contains("copy 0B", "copied 0B", "stays held");
+        leaveFree(8);
+        try (var here = HeldFile.open(a.resolve("t/file")); var there = HeldFile.open(b.resolve("t/file"))) {
+            var restored = restore("good t");
+            assertThat(restored.getCopiedBytes()).isZero();
+            assertAsIn("good");
+            assertThat(snapshots()).doesNotContain("is held");
+            for (var held : List.of(here, there)) {
+                assertThatThrownBy(() -> Files.readAllBytes(held.path())).hasMessageContaining("Stale file handle");
+            }
+            cairn(a, restored.getUndoArgumentsList().toArray(String[]::new)).orFail();
+            assertAsIn(restored.getUndoSnapshot());
         }
-        assertThat(snapshots()).contains("snapshot good is held by the restore of /t by uid 0");
+    }
 
-        var before = shell("cd .snapshots; ls -d before-restore-*").strip();
-        restore("--undo good " + before + " t");
-        assertAsIn(before);
-        assertThat(snapshots()).doesNotContain("is held");
+    @Test
+    void only_a_donor_that_a_restore_has_removed_can_be_emptied() throws IOException {
+        overwritePartly();
+        var sum = shell("md5sum <t/file");
+        try (var held = HeldFile.open(a.resolve("t/file"))) {
+            var order = AdminRequest.newBuilder().setIno(held.status().ino()).setFreeDonor(FreeDonor.getDefaultInstance()).build();
+            AdminIoctl.call(a, order);
+            assertThat(shell("md5sum <t/file; rm t/file")).isEqualTo(sum);
+            Scratch.eventually(() -> assertThat(AdminIoctl.call(a, order).getErrno()).isZero());
+            try (var reader = Files.newInputStream(held.path())) {
+                assertThat(AdminIoctl.call(a, order).getErrno()).isEqualTo(Errno.ETXTBSY.number());
+                assertThat(reader.readAllBytes().length).isEqualTo(16 << 20);
+            }
+        }
+    }
+
+    @Test
+    void a_file_whose_blocks_another_one_has_taken_since_the_plan_is_not_copied() throws IOException {
+        shell("mkdir t; head -c 1M /dev/urandom | tee t/one >t/two; truncate -s 1M other");
+        cairn(a, "snapshot", "create", "good").orFail();
+        shell("rm t/*");
+        awaitForecast("good t", 0);
+        try (var other = new FileHandle(a.resolve("other"), Libc.O_RDWR)) {
+            var order = AdminRequest.newBuilder().setTakeBackBlocks(TakeBackBlocks.newBuilder().setIntoIno(other.stat(0).getIno())).build();
+            assertThatThrownBy(() -> restoreWatched(() -> {
+                try {
+                    AdminIoctl.call(a.resolve(".snapshots/good/t/one"), order);
+                    AdminIoctl.call(a.resolve(".snapshots/good/t/two"), order);
+                } catch (IOException e) {
+                    throw new UncheckedIOException(e);
+                }
+            })).hasMessageContaining("a copy that the plan has not counted");
+        }
     }
 
     @Test
@@ -158,14 +197,33 @@ class TakeBackTest extends OnTwoMounts {
         shell("echo junk 1<>t/file; mv t/file t/file.locked; echo pay >t/ransom");
         leaveFree(8);
         try (var _ = Files.newInputStream(b.resolve("t/file.locked"))) {
+            var forecast = cairn(a, "snapshot", "restore", "--dry-run", "--delete", "good", "t");
+            assertThat(forecast.out()).contains("delete 1;").containsPattern("keep .*file.locked");
             var run = cairn(a, "snapshot", "restore", "--delete", "good", "t");
             assertThat(run.code()).isOne();
-            assertThat(run.err()).contains("t/file cannot be restored");
+            assertThat(run.out()).contains("delete 1;", "deleted 1;", "kept       1");
+            assertThat(run.err()).contains("t/file cannot be restored").doesNotContain("file.locked");
             assertThat(shell("ls -A t")).isEqualTo("file.locked\n");
         }
         awaitForecast("--delete good t", 0);
         restore("--delete good t");
         assertAsIn("good");
+    }
+
+    @Test
+    void without_a_snapshot_a_failure_keeps_the_newer_files_as_the_plan_says_but_no_temporary_one() throws IOException {
+        shell("mkdir t; echo old >t/busy; echo old >t/gone");
+        cairn(a, "snapshot", "create", "good").orFail();
+        var temporary = new ArrayList<String>();
+        shell("rm t/gone");
+        restoreWatched(() -> temporary.addAll(List.of(a.resolve("t").toFile().list((_, name) -> name.startsWith(".")))));
+        shell("mv t/gone t/%s; echo new | tee t/busy >t/newer".formatted(temporary.getFirst()));
+        try (var _ = new FileHandle(a.resolve("t/busy"), Libc.O_RDWR)) {
+            var run = cairn(a, "snapshot", "restore", "--no-snapshot", "--delete", "good", "t");
+            assertThat(run.out()).containsPattern("plan .*delete 1").contains("deleted 1", "kept       1");
+            assertThat(run.err()).doesNotContain("newer");
+        }
+        assertThat(shell("ls -A t")).isEqualTo("busy\ngone\nnewer\n");
     }
 
     @Test

@@ -4,6 +4,7 @@ import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.RestoreGuard;
 import dev.cairn.transaction.Errno;
@@ -68,6 +69,16 @@ public final class GuardedRemoval {
 
     public static boolean refusesOpen(ReadTx tx, Inode inode, boolean writes) {
         return inode.nlink == 0 && Arrays.equals(Xattrs.valueOrNull(tx, inode, writes ? MARK : DONOR_MARK), markOf(inode));
+    }
+
+    /// Frees a bounded part of a removed donor, which no program may have open. A descriptor with O_PATH then leads to an empty file,
+    /// whose contents it could not open anyway. Any other file stays as it is.
+    ///
+    /// @return as [Orphans#deleteStep]
+    public static long freeDonorStep(Tx tx, long ino, long from) {
+        tx.lockInode(ino, LockMode.WRITE);
+        var inode = Inodes.loadOrNull(tx, ino);
+        return inode != null && refusesOpen(tx, inode, false) ? Orphans.emptyStep(tx, inode, from) : Outcome.STEPS_DONE;
     }
 
     private static byte[] markOf(Inode inode) {

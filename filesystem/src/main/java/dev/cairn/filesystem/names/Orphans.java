@@ -82,6 +82,13 @@ public final class Orphans {
         return Outcome.STEPS_DONE;
     }
 
+    /// As [#deleteStep] for a regular file that nobody can read any more, but leaves the inode to those who still know it.
+    static long emptyStep(Tx tx, Inode inode, long from) {
+        long done = Extents.free(tx, inode, from, Extents.BLOCKS_MAX, Attributes.EXTENTS_PER_STEP);
+        storeHalf(tx, inode);
+        return done == Extents.BLOCKS_MAX ? Outcome.STEPS_DONE : done;
+    }
+
     // Half deleted it is an empty file: nothing that is left may lead to what has been freed.
     private static void storeHalf(Tx tx, Inode inode) {
         inode.flags &= ~Inode.NAMELESS;

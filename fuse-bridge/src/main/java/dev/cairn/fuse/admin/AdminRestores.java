@@ -10,6 +10,8 @@ import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.OfflineContents;
 import dev.cairn.filesystem.data.WholeBlocks;
+import dev.cairn.filesystem.names.GuardedRemoval;
+import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.calls.AttributeGuard;
@@ -92,6 +94,22 @@ final class AdminRestores {
     static void findWriters(AdminCall call, AdminReply.Builder reply) {
         call.request.mayWait();
         reply.setWriters(RemovalGuard.writers(call.request.calls, call.ino(), call.asked.getFindWriters().getCountsReaders()));
+    }
+
+    /// No mount opens a removed donor, so the answer about its readers stays true.
+    static void freeDonor(AdminCall call, AdminReply.Builder reply) {
+        if (call.request.isInSnapshot()) {
+            throw Errno.EINVAL.failure();
+        }
+        call.request.mayWait();
+        var users = RemovalGuard.writers(call.request.calls, call.ino(), true);
+        if (users.getInosCount() > 0 || !users.getKnowsReaders()) {
+            throw Errno.ETXTBSY.failure();
+        }
+        for (long next = 0; next != Outcome.STEPS_DONE; ) {
+            long from = next;
+            next = call.run(OperationKind.DELETE_ORPHAN, tx -> GuardedRemoval.freeDonorStep(tx, call.ino(), from));
+        }
     }
 
     /// A file in a snapshot can be opened only for reading, so the request proves the right to its contents.

@@ -28,7 +28,7 @@ final class AdminTable {
     static boolean changes(AdminRequest.BodyCase request) {
         return switch (request) {
             case SYNC_MOUNT, BRING_CONTENTS, READ_BLOCK, LIST_WAITS -> false;
-            case CHANGE_SNAPSHOTS, RESTORE_OFFLINE, TAKE_BACK_BLOCKS -> true;
+            case CHANGE_SNAPSHOTS, RESTORE_OFFLINE, TAKE_BACK_BLOCKS, FREE_DONOR -> true;
             default -> row(request).ioctl == ORDER || row(request).ioctl == ARCHIVE;
         };
     }
@@ -80,6 +80,7 @@ final class AdminTable {
             // By restoring and deleting again and again, a user could keep any readable data from expiring.
             case TAKE_BACK_BLOCKS -> new Row(SNAPSHOTS, OPERATOR, AdminRestores::takeBackBlocks);
             case SURVEY_BLOCKS -> new Row(QUESTION, OPERATOR, AdminRestores::surveyBlocks);
+            case FREE_DONOR -> new Row(QUESTION, OPERATOR, AdminRestores::freeDonor);
             case RESTORE_GUARD -> new Row(QUESTION, ANYONE, AdminRestores::setGuard);
             case FIND_WRITERS -> new Row(QUESTION, ANYONE, AdminRestores::findWriters);
             case DIFF_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, AdminScans::diffSnapshots);

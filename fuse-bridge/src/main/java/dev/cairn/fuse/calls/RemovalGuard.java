@@ -126,7 +126,8 @@ public final class RemovalGuard {
 
     private static CompletableFuture<Optional<UsersFound>> askOthers(Calls calls, long ino, boolean countsReaders) {
         if (!calls.settings.cache().shared()) {
-            return CompletableFuture.completedFuture(Optional.of(UsersFound.newBuilder().setKnowsWriters(true).build()));
+            return CompletableFuture.completedFuture(Optional.of(UsersFound.newBuilder().setKnowsWriters(true)
+                    .setKnowsReaders(true).build()));
         }
         var answer = new CompletableFuture<Optional<UsersFound>>();
         var question = FindUsers.newBuilder().setWrittenIno(ino).setCountsReaders(countsReaders);

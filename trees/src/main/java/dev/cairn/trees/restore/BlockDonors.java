@@ -10,6 +10,7 @@ import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.BlocksSurveyed;
 import dev.cairn.proto.Extent;
 import dev.cairn.proto.FindWriters;
+import dev.cairn.proto.FreeDonor;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.MapExtentsReply;
 import dev.cairn.proto.RestoreStep;
@@ -165,7 +166,7 @@ final class BlockDonors {
         }
     }
 
-    /// Returns when the server knows that the removed donors have let go of their blocks, or when none of them makes progress.
+    /// Returns when the server knows that the removed donors have let go of their blocks. Those that make no progress are emptied.
     void awaitFreed(LossGuard losses) throws IOException {
         if (removed.ceiling(Key.MIN) == null) {
             return;
@@ -176,8 +177,19 @@ final class BlockDonors {
             before = left;
             left = FREEING.until(this::blocksLeft, now -> now != seen);
         }
-        removed.forEach(Key.MIN, Key.MAX, removed::remove);
+        for (var key = removed.ceiling(Key.MIN); key != null; key = removed.ceiling(key.next())) {
+            free(key.first());
+            removed.remove(key);
+        }
         losses.sync();
+    }
+
+    /// If a node of version 0.9 may have a reader, the file keeps its blocks, and the step that lacks them fails.
+    private void free(long ino) throws IOException {
+        var reply = AdminIoctl.call(root, AdminRequest.newBuilder().setIno(ino).setFreeDonor(FreeDonor.getDefaultInstance()).build());
+        if (reply.getErrno() != Errno.ETXTBSY.number() && reply.getErrno() != Errno.ENOSYS.number()) {
+            FileContents.require(reply);
+        }
     }
 
     private long blocksLeft() throws IOException {

@@ -20,14 +20,16 @@ final class FileFiller {
     }
 
     private final RestorePlan plan;
+    private final RestoreHolder holder;
     private final LongConsumer doneBytes;
     /// The plan knows how many of the occupied blocks it has to copy, but not for which files. Those bytes are the only ones that a file
     /// may copy beyond its own step, so a surprise never takes the room of a later file's own copy.
     private long sparePlannedBytes;
 
-    FileFiller(RestorePlan plan, LongConsumer doneBytes) {
+    FileFiller(RestorePlan plan, RestoreHolder holder, LongConsumer doneBytes) {
         this.plan = plan;
-        this.doneBytes = doneBytes;
+        this.holder = holder;
+        this.doneBytes = doneBytes.andThen(_ -> holder.requireTurn());
         plan.forEach(_ -> {}, step -> sparePlannedBytes += step.getOccupiedBytes());
         sparePlannedBytes = Math.max(0, sparePlannedBytes - plan.donatedBytes());
     }
@@ -36,6 +38,7 @@ final class FileFiller {
     ///
     /// @param sparesLiveFile the blocks that the step's live file still has are left for a second call
     void fill(RestoreStep step, HeldFile saved, HeldFile file, Filling filling, boolean sparesLiveFile) throws IOException {
+        holder.requireTurn();
         var _ = plan.attributes.unlock(file);
         long size = saved.status().bytes();
         try (var to = new RandomAccessFile(file.path().toFile(), "rw")) {

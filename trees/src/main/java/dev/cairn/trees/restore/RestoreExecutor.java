@@ -97,7 +97,7 @@ public final class RestoreExecutor {
         this.undoNr = undoNr;
         this.holder = holder;
         this.listener = listener;
-        filler = new FileFiller(plan, listener::copied);
+        filler = new FileFiller(plan, holder, listener::copied);
         attributes = plan.attributes;
         leftAlone = plan.scratch.get();
         ownCtimes = plan.scratch.get();
@@ -167,11 +167,10 @@ public final class RestoreExecutor {
         }
         filling = new FileFiller.Filling();
         // Without a snapshot, a file that could not be restored may have its last good copy under any newer name.
-        boolean keeps = step.getAction() == Action.DELETE && hasFailed
-                && ((undoNr == 0 && !plan.removesFirst()) || plan.lacksReplacement(step))
-                && EntryNames.databaseOf(RestorePlan.name(step)).isEmpty();
+        boolean keeps = (step.getAction() == Action.KEEP && step.getIno() != 0)
+                || (hasFailed && plan.deletesLastVersion(step, undoNr == 0 && !plan.removesFirst()));
         if (keeps) {
-            listener.done(step.toBuilder().setAction(Action.KEEP).build());
+            listener.done(RestorePlan.keeping(step).build());
             leaveAlone(step);
         } else if (needsOwnRemoval(step)) {
             attempt(step, this::beginReplacement);
@@ -278,6 +277,7 @@ public final class RestoreExecutor {
         if (changesName && step.getAction() != Action.DELETE && isLeftAlone(step.getDir(), name)) {
             return false;
         }
+        holder.requireTurn();
         try {
             if (changesName && Stream.concat(EntryNames.databaseOf(name).stream(), EntryNames.logsOf(name).stream())
                     .anyMatch(other -> isLeftAlone(step.getDir(), other))) {

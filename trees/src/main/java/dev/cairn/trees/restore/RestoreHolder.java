@@ -25,6 +25,7 @@ import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
+import org.jspecify.annotations.Nullable;
 
 /// Holds one snapshot for one run of a restore. A thread renews the hold, so that the server can tell a killed run from a long one.
 @NullMarked
@@ -39,10 +40,12 @@ public final class RestoreHolder implements AutoCloseable {
     private final String snapshot;
     private final RestoreHold.Builder hold;
     private final boolean isHeldByOperator;
-    private final Worker renewer = new Worker("restore-hold", RENEW_EVERY, this::renewInBackground);
+    private final Worker renewer = new Worker("restore-hold", RENEW_EVERY, this::tryToRenew);
     /// Why the server has not taken the hold; empty if it has.
     private String refusal = "";
     private boolean mayBeIgnored;
+    /// A run over the same files that has begun while this one was silent.
+    private @Nullable RestoreHold successor;
     /// An interrupted run of the same restore may have left names missing.
     private boolean inheritsMissingNames;
     private boolean hasPutAllBack;
@@ -111,9 +114,9 @@ public final class RestoreHolder implements AutoCloseable {
         return RestoreHolds.of(snapshot).stream().anyMatch(one -> one.getRemovesFirst() && RestoreHolds.isWithin(one.getPath(), top));
     }
 
-    private synchronized void renewInBackground() {
+    private synchronized void tryToRenew() {
         try {
-            if (!hasEnded) {
+            if (!hasEnded && successor == null) {
                 renew();
             }
         } catch (IOException _) {
@@ -124,8 +127,26 @@ public final class RestoreHolder implements AutoCloseable {
 
     private void renew() throws IOException {
         long sentNanos = System.nanoTime();
-        send(RestoreHoldChange.newBuilder().setStep(Step.RENEW));
+        var answer = send(RestoreHoldChange.newBuilder().setStep(Step.RENEW));
+        if (answer.hasAwaited()) {
+            successor = answer.getAwaited();
+        }
         renewedNanos = sentNanos;
+    }
+
+    private boolean isTrusted() {
+        return System.nanoTime() - renewedNanos < TRUSTED_FOR.toNanos();
+    }
+
+    /// Stops a run that has stalled, if another one has its files now. Each would get a part of their blocks.
+    synchronized void requireTurn() {
+        if (refusal.isEmpty() && !isTrusted()) {
+            tryToRenew();
+        }
+        if (successor != null) {
+            throw new RestoreAborted("it has stalled, and the %s has begun meanwhile: run the restore again"
+                    .formatted(RestoreHolds.name(successor)));
+        }
     }
 
     /// Returns when the snapshot is sure to outlast a kill after the removal that follows.
@@ -133,7 +154,7 @@ public final class RestoreHolder implements AutoCloseable {
         obstacleToRemovals().ifPresent(why -> {
             throw new RestoreAborted("it cannot hold its snapshot: " + why);
         });
-        if (refusal.isEmpty() && (!hold.getRemovesFirst() || System.nanoTime() - renewedNanos >= TRUSTED_FOR.toNanos())) {
+        if (refusal.isEmpty() && successor == null && (!hold.getRemovesFirst() || !isTrusted())) {
             try {
                 hold.setRemovesFirst(true);
                 renew();
@@ -141,6 +162,7 @@ public final class RestoreHolder implements AutoCloseable {
                 throw new RestoreAborted(RestorePlan.reason(e) + ": run the restore again");
             }
         }
+        requireTurn();
     }
 
     /// The run has put back every name that it has removed, and that is durable.

@@ -75,6 +75,7 @@ public final class RestorePlan implements AutoCloseable {
     /// The files that cannot be restored, by the inode numbers that they had in the live tree.
     private final SortedStore unrestored;
     private long count;
+    private boolean keepsNewerFiles;
     private EarlyRemovals earlyRemovals = EarlyRemovals.NONE;
 
     public RestorePlan(Scope scope, Supplier<SortedStore> scratch) throws IOException {
@@ -98,9 +99,23 @@ public final class RestorePlan implements AutoCloseable {
         unrestored.put(Keys.inode(SnapshotNodes.ino(savedIno)), new byte[0]);
     }
 
-    /// Whether the step's live file is the newer version of a file that cannot be restored.
-    boolean lacksReplacement(RestoreStep step) {
-        return unrestored.get(Keys.inode(step.getIno())) != null;
+    /// Whether the step would delete what may be the last version of a file that cannot be restored. A log goes with its database, and
+    /// a temporary file has blocks on which the plan counts.
+    ///
+    /// @param mayBeAnyFile something has failed, and no snapshot has the newer files
+    boolean deletesLastVersion(RestoreStep step, boolean mayBeAnyFile) {
+        return step.getAction() == Action.DELETE && (mayBeAnyFile || unrestored.get(Keys.inode(step.getIno())) != null)
+                && EntryNames.databaseOf(name(step)).isEmpty() && !EntryNames.isTemporary(name(step));
+    }
+
+    /// What takes the place of such a step. Unlike other steps that keep a name, it has the inode.
+    static RestoreStep.Builder keeping(RestoreStep deletion) {
+        return deletion.toBuilder().setAction(Action.KEEP).clearFreed().setDetail("something cannot be restored, and may be in here");
+    }
+
+    /// To be called after the planning, if that has found a problem and the restore makes no snapshot.
+    public void keepNewerFiles() {
+        keepsNewerFiles = true;
     }
 
     private static Key key(Phase phase, long number) {
@@ -193,7 +208,8 @@ public final class RestorePlan implements AutoCloseable {
     private void forEach(Predicate<RestoreStep> wanted, Consumer<RestoreStep> visitor, Phase... phases) {
         for (var phase : phases) {
             steps.forEach(key(phase, 0), key(phase, Long.MAX_VALUE), key -> {
-                var step = parse(steps.get(key));
+                var planned = parse(steps.get(key));
+                var step = keepsNewerFiles && deletesLastVersion(planned, true) ? keeping(planned).build() : planned;
                 if (wanted.test(step)) {
                     // The walk may have found an intact name of the file only later.
                     visitor.accept(links.liveIno(step.getSavedIno()) == 0 ? step

@@ -486,6 +486,10 @@ public final class RestorePlanner {
             }
             requireSameMount(dir, live);
             var step = expecting(step(Action.DELETE, dir, name), live).setFreed(removal(dir, name, live));
+            if (plan.deletesLastVersion(step.build(), false)) {
+                plan.add(phase, RestorePlan.keeping(step.build()));
+                return Outcome.STAYS;
+            }
             var outcomes = new TreeSet<>(Set.of(Outcome.DELETED));
             if (live.isDirectory()) {
                 var inner = new Directory(plan.live.put(dir.id, name, live), live, dir.path.resolve(name));

@@ -279,6 +279,10 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
             requireExpectedCtime(path.live());
             var shortage = conflicts > 0 ? Optional.<String>empty() : fit(plan, path);
             if (shortage.isEmpty()) {
+                if (withoutSnapshot && result.getFailed() > 0 && !plan.removesFirst()) {
+                    plan.keepNewerFiles();
+                    count(plan);
+                }
                 show(plan, path);
                 requireSafeRemovals(plan, scope);
                 if (dryRun.wanted && !withoutSnapshot && changes() > result.getCreated()) {
@@ -296,7 +300,6 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
 
     private void makePlan(RestorePlan plan, VolumePath path, Moves moves) throws IOException {
         examined.set(0);
-        partlyOverwritten = 0;
         try {
             progress().during(withStallAdvice(() -> "comparing: " + examined + " files", path), () -> {
                 var planner = new RestorePlanner(plan, moves != Moves.NONE, examined::incrementAndGet);
@@ -309,7 +312,12 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         } catch (NoSuchFileException e) {
             throw new CommandFailure("snapshot %s does not have %s: 'cairn snapshot list DIR' shows the others".formatted(name, given), e);
         }
+        count(plan);
+    }
+
+    private void count(RestorePlan plan) {
         result.clear();
+        partlyOverwritten = 0;
         plan.forEach(_ -> {}, this::done);
     }
 

@@ -71,6 +71,10 @@ public final class FormatDesk {
         return programs.containsKey(rid) && Formats.knowsGatheredNews(programs.get(rid).version);
     }
 
+    boolean reportsReaders(long rid) {
+        return programs.containsKey(rid) && Formats.reportsReaders(programs.get(rid).version);
+    }
+
     void describe(MountsSeen.Mount.Builder mount) {
         var program = programs.get(mount.getRid());
         if (program != null) {

@@ -31,6 +31,7 @@ final class OpenFilesDesk {
         final TreeSet<Long> toHear;
         final TreeSet<Long> used = new TreeSet<>();
         boolean knowsWriters = true;
+        boolean knowsReaders;
 
         Question(long rid, long requestNr, FindUsers request, Collection<Long> others) {
             this.rid = rid;
@@ -44,9 +45,11 @@ final class OpenFilesDesk {
     private final ServerState state;
     private final LockTable locks;
     private final GroupUsers users;
+    private final LongPredicate reportsReaders;
     private final TreeMap<Long, Question> questions = new TreeMap<>();
 
-    OpenFilesDesk(ServerState state, LockTable locks, GroupUsers users) {
+    OpenFilesDesk(ServerState state, LockTable locks, GroupUsers users, LongPredicate reportsReaders) {
+        this.reportsReaders = reportsReaders;
         this.locks = locks;
         this.users = users;
         this.state = state;
@@ -55,6 +58,7 @@ final class OpenFilesDesk {
     void ask(DecisionDraft draft, long rid, long requestNr, FindUsers request) {
         for (var asked : questions.values()) if (asked.rid == rid && asked.requestNr == requestNr) return;
         var question = new Question(rid, requestNr, request, involved(request));
+        question.knowsReaders = request.getCountsReaders() && question.toHear.stream().allMatch(reportsReaders::test);
         long number = draft.seq();
         if (request.hasGrew()) {
             long group = GroupFilter.groupOf(request.getGrew().getIno());
@@ -106,7 +110,8 @@ final class OpenFilesDesk {
         if ((aboutWriters || question.request.getInosCount() > 0) && state.pausedBeside(state.mounts().get(question.rid).nodeId).isPresent()) return;
         questions.remove(number);
         draft.reply(question.rid, question.requestNr,
-                ServerReply.newBuilder().setUsersFound(UsersFound.newBuilder().addAllInos(question.used).setKnowsWriters(aboutWriters && question.knowsWriters)));
+                ServerReply.newBuilder().setUsersFound(UsersFound.newBuilder().addAllInos(question.used).setKnowsWriters(aboutWriters && question.knowsWriters)
+                        .setKnowsReaders(question.knowsReaders)));
     }
 
     /// A parking has ended. Only now does the successor know its open files, so no earlier answer counts.

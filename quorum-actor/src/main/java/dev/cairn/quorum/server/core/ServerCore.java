@@ -104,7 +104,7 @@ public final class ServerCore {
         horizon = new HorizonDesk(state, manifest);
         groupUsers = new GroupUsers(state);
         lockTable.onGroupHeld(groupUsers::add);
-        openFiles = new OpenFilesDesk(state, lockTable, groupUsers);
+        openFiles = new OpenFilesDesk(state, lockTable, groupUsers, this::reportsReaders);
         fileLocks = new FileLockDesk(wanted -> ParkingDesk.reserves(state, wanted));
         parking = new ParkingDesk(state, fileLocks, openFiles);
         archive = new ArchiveDesk(rid -> state.mounts().get(rid).nodeId, this::heardWriters);
@@ -425,6 +425,10 @@ public final class ServerCore {
         var waits = archive.waits(_ -> true, nowNanos);
         return new ArchiveStatus(state.totals().ofVolume(Total.ONLINE), state.totals().ofVolume(Total.OFFLINE), waits.count(), waits.longest(),
                 archive.waits(rid -> !state.isReader(rid), nowNanos).longest(), archive.agents(), archive.done());
+    }
+
+    private boolean reportsReaders(long rid) {
+        return formats.reportsReaders(rid);
     }
 
     /// Machines with disks come first.

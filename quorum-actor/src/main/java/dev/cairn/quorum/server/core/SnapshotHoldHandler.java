@@ -63,6 +63,14 @@ final class SnapshotHoldHandler {
         var asked = wanted.getHold();
         var own = RestoreHolds.of(snapshot).stream().filter(hold -> hold.getId() == asked.getId() && hold.getUid() == asked.getUid())
                 .findAny();
+        // A run that has been silent has lost its turn, and its hold may be gone too.
+        if (wanted.getStep() != RestoreHoldChange.Step.END && own.map(RestoreHold::getInterrupted).orElse(true)) {
+            var rival = state.snapshots().heldByRestores().stream().flatMap(held -> RestoreHolds.of(held).stream())
+                    .filter(hold -> RestoreHolds.mustWait(asked, hold)).findFirst();
+            if (rival.isPresent()) {
+                return SnapshotsChanged.newBuilder().setAwaited(rival.get()).build();
+            }
+        }
         if (own.isEmpty()) {
             return switch (wanted.getStep()) {
                 case BEGIN -> begin(draft, snapshot, RestoreHold.newBuilder().setId(asked.getId()).setPath(asked.getPath())
@@ -99,11 +107,6 @@ final class SnapshotHoldHandler {
 
     /// The new run takes over the interrupted holds of the same command, so repeated kills leave one hold.
     private SnapshotsChanged begin(DecisionDraft draft, SnapshotInfo snapshot, RestoreHold wanted) {
-        var rival = state.snapshots().heldByRestores().stream().flatMap(held -> RestoreHolds.of(held).stream())
-                .filter(hold -> RestoreHolds.mustWait(wanted, hold)).findFirst();
-        if (rival.isPresent()) {
-            return SnapshotsChanged.newBuilder().setAwaited(rival.get()).build();
-        }
         var holds = new ArrayList<>(RestoreHolds.of(snapshot));
         var inherited = holds.stream()
                 .filter(hold -> hold.getInterrupted() && hold.getUid() == wanted.getUid() && hold.getPath().equals(wanted.getPath()))

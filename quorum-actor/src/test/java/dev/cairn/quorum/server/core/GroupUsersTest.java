@@ -113,6 +113,21 @@ class GroupUsersTest extends ServerWithReader {
     }
 
     @Test
+    void the_readers_of_a_file_are_known_only_if_no_older_mount_may_use_it() {
+        var question = FindUsers.newBuilder().setWrittenIno(INO).setCountsReaders(true);
+        assertThat(ask(WRITER, ServerRequest.newBuilder().setFindUsers(question)).getUsersFound().getKnowsReaders()).isTrue();
+        for (var version : List.of("0.9.0", "0.10.0")) {
+            startServer();
+            running.forEach(rid -> send(rid, ServerRequest.newBuilder().setRegisterMount(
+                    mount(rid).setVersion(rid == READER ? version : "0.10.0").setAgain(true).setTerm(state.term()))));
+            pushed.clear();
+            long asked = send(WRITER, ServerRequest.newBuilder().setFindUsers(question));
+            answerAll(_ -> new long[0]);
+            assertThat(replies.get(asked).getUsersFound().getKnowsReaders()).as(version).isEqualTo(version.equals("0.10.0"));
+        }
+    }
+
+    @Test
     void no_append_waits_for_a_sleeping_mount() {
         release(READER, acquire(READER, GROUP, LockMode.LOCK_READ));
         running.remove(READER);

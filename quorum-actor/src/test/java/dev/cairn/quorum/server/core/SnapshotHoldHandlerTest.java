@@ -126,6 +126,21 @@ class SnapshotHoldHandlerTest {
     }
 
     @Test
+    void a_run_that_was_silent_gets_its_turn_back_only_while_no_later_one_runs() {
+        send(Step.BEGIN, run(1, 0, "/t"));
+        send(Step.BEGIN, run(2, 0, "/u"));
+        pass();
+        send(Step.BEGIN, run(3, 0, "/t/sub"));
+        send(Step.BEGIN, run(4, 0, "/u"));
+        assertThat(send(Step.RENEW, run(1, 0, "/t")).getAwaited().getId()).isEqualTo(3);
+        assertThat(send(Step.RENEW, run(2, 0, "/u")).getAwaited().getId()).isEqualTo(4);
+        assertThat(ids()).containsExactly(-1L, 3L, 4L);
+        send(Step.END, run(3, 0, "/t/sub"));
+        send(Step.RENEW, run(1, 0, "/t"));
+        assertThat(ids()).containsExactly(1L, 4L);
+    }
+
+    @Test
     void only_a_complete_run_over_the_same_files_ends_a_hold_that_has_left_names_missing() {
         killAfterARemoval(run(1, 7, "/t/sub"));
         startServer();
