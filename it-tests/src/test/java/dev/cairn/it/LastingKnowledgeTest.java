@@ -49,6 +49,8 @@ class LastingKnowledgeTest {
             client.cairn("mount", "-o", "secret=%s/secret,state=%s".formatted(server.state.dir(), client.state.dir()),
                     server.listen + ":/", client.mount).orFail();
             assertThat(client.cairn("scrub", "start", "--wait", client.mount).out()).contains("film");
+            Scratch.eventually(() -> assertThat(server.status()).contains("data-damaged").containsPattern("health +warning"));
+            assertThat(server.cairn("status", "--json", server.mount).orFail().out()).contains("\"ready\": true", "damage_found_by");
             client.cairn("snapshot", "create", "monday", client.mount).orFail();
             client.cairn("snapshot", "delete", "monday", client.mount).orFail();
             client.cairn("copies", "--warn-full", 95, client.mount).orFail();

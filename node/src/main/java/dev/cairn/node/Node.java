@@ -5,6 +5,7 @@ import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.node.admin.AdminHttp;
 import dev.cairn.node.admin.CopyOrders;
 import dev.cairn.node.admin.ManagedNode;
+import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.cluster.CopiesView;
 import dev.cairn.node.cluster.Outages;
 import dev.cairn.node.config.Advice;
@@ -406,7 +407,9 @@ final class Node implements ManagedNode, AutoCloseable {
         else if (dir == null && !config.mounts().isEmpty())
             conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted" + (cluster == null ? "" : cluster.departure.waitText())));
         conditions.addAll(crashes.conditions());
-        return new NodeStatus(advice().complete(NodeStatus.of(report, conditions).report().toBuilder()).build());
+        var own = NodeStatus.of(report, conditions).report().toBuilder();
+        ClusterConditions.addDamageOfOthers(own, open.summaries.nodeId(), open.summaries.all());
+        return new NodeStatus(advice().complete(own).build());
     }
 
     /// Once the heartbeat runs, its summary spares a second look at everything.

@@ -13,6 +13,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.HashSet;
 import java.util.List;
 import java.util.stream.IntStream;
 
@@ -58,7 +59,7 @@ final class RotSteps {
         run.commit();
         (spare == Spare.REPLICA ? List.of(run.anyOf(places)) : places).forEach(RotSteps::spoil);
         boolean isKnown = find(run, finder, scrubber, accident.inSnapshot(scrubber, accident.source).resolve(file.name), spare);
-        var informed = IntStream.range(0, run.nodes.count()).filter(node -> run.nodes.status(node).contains(DAMAGED)).boxed().toList();
+        boolean wasShown = awaitAgreement(run);
 
         var ran = accident.restore(run.anyNode());
         if (ran.code() != 0) {
@@ -78,7 +79,7 @@ final class RotSteps {
         accident.deleteSnapshots();
         var heir = ran.code() == 0 ? path : path.resolveSibling(file.laterName);
         if (spare != Spare.REPLICA && hasBlock(heir, block)) {
-            assertDamageIsReported(run, heir, block, informed);
+            assertDamageIsReported(run, heir, block, wasShown);
         }
         if (finder == Finder.STOPPED_SCRUB) {
             var listed = ScrubSteps.damage(ScrubSteps.awaitEnd(run, scrubber));
@@ -134,6 +135,17 @@ final class RotSteps {
         };
     }
 
+    /// The news takes a moment to reach all nodes. Returns whether they show damage.
+    private static boolean awaitAgreement(Run run) {
+        var answers = new HashSet<Boolean>();
+        Run.await("the same word on damage from every node", () -> {
+            answers.clear();
+            IntStream.range(0, run.nodes.count()).forEach(node -> answers.add(run.nodes.status(node).contains(DAMAGED)));
+            return answers.size() == 1;
+        });
+        return answers.contains(true);
+    }
+
     private static boolean hasBlock(Path path, long block) throws IOException {
         return Files.exists(path) && ScrubSteps.extents(path).stream().anyMatch(row -> !row.getOffline() && row.getPhysical() == block);
     }
@@ -148,8 +160,8 @@ final class RotSteps {
 
     /// Nobody gives a command or reads the file. Unless a tier mends it, some node lists it, and every status says so.
     ///
-    /// @param informed the nodes that have shown the damage before, and so must never say that all is well
-    private static void assertDamageIsReported(Run run, Path path, long block, List<Integer> informed) {
+    /// @param wasShown the volume has shown the damage before, so no node may say that all is well
+    private static void assertDamageIsReported(Run run, Path path, long block, boolean wasShown) {
         run.note("keeps the block");
         var name = run.nodes.mount(0).relativize(path).toString();
         Run.await("the damage of " + name + " in a list and in every status", () -> {
@@ -157,7 +169,7 @@ final class RotSteps {
             boolean isShown = true;
             for (int node = 0; node < run.nodes.count(); node++) {
                 var status = run.nodes.status(node);
-                if (informed.contains(node) && hasBlock(path, block)) {
+                if (wasShown && hasBlock(path, block)) {
                     assertThat(status).as("the status beside the bad block of " + name).doesNotContainPattern("health +ok");
                 }
                 isShown &= status.contains(DAMAGED);

@@ -6,7 +6,9 @@ import dev.cairn.node.status.OlderReports;
 import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ConditionReport;
+import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.NodeSummary;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.EnumSet;
@@ -34,8 +36,20 @@ public final class ClusterConditions {
     private static final Set<Name> ABOUT_VOLUME = EnumSet.of(Name.DATA_LOW, Name.METADATA_LOW, Name.LIMIT_EXCEEDED, Name.SNAPSHOT_MISSED,
             Name.NUMBERS_LOW, Name.SCRUB_OVERDUE, Name.JOURNAL_UNPROTECTED, Name.NEARLY_FULL, Name.NODE_SILENT,
             Name.ADDRESS_NO_HOLDER, Name.ADDRESS_NO_STANDBY, Name.RESTORE_INTERRUPTED);
+    /// Only the node that has found the damage reports these, but the files give EIO on every machine.
+    private static final Set<Name> ABOUT_DAMAGE = EnumSet.of(Name.DATA_DAMAGED, Name.METADATA_DAMAGED, Name.DAMAGE_UNLISTED);
+    /// By then another node has taken over the findings of a silent one, unless the volume misses that node's disks.
+    private static final Duration DAMAGE_TRUSTED_FOR = Duration.ofMinutes(1);
 
     private ClusterConditions() {}
+
+    /// Damage that others have found is only a warning here. Otherwise one bad block would make every machine of the cluster unready.
+    public static NodeReport.Builder addDamageOfOthers(NodeReport.Builder own, String self, List<NodeSummary> summaries) {
+        summaries.stream().filter(node -> !node.getNode().equals(self) && node.getAgeMillis() < DAMAGE_TRUSTED_FOR.toMillis())
+                .filter(node -> node.getConditionsList().stream().anyMatch(found -> named(found, ABOUT_DAMAGE).isPresent()))
+                .map(NodeSummary::getNode).forEach(own::addDamageFoundBy);
+        return own.getDamageFoundByCount() > 0 && own.getHealth().equals("ok") ? own.setHealth("warning") : own;
+    }
 
     /// What a slot says about the slots, as conditions of a node that has none.
     public static List<Condition> aboutSlots(NodeSummary slot) {
