@@ -8,6 +8,7 @@ import dev.cairn.proto.MirrorPulled;
 import dev.cairn.text.Json;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -87,6 +88,28 @@ class SparseImageTest {
         var sums = sites.cairn("sum", "source/hollow", "source/head", "source/middle", "source/tail").orFail().out().strip();
         assertThat(sites.readBytes() - before).isLessThan(10 * MIB);
         assertThat(sums).isEqualTo(sites.shell("sha256sum source/{hollow,head,middle,tail}"));
+    }
+
+    /// The second file has a SHA-256, for which its zeros have to be hashed, so it is smaller.
+    @Test
+    void aStageFromAnArchiveReadsNoHolesAndSeesDataInThem() {
+        makeImage("source/images");
+        sites.shell("truncate -s 70M source/summed; seq 1000 | dd of=source/summed bs=1M seek=30 conv=notrunc; mkdir archive");
+        sites.cairn("sum", "source/summed").orFail();
+        for (var file : List.of("source/images/image", "source/summed")) {
+            sites.shell("cp --sparse=always %s archive/file".formatted(file));
+            var version = sites.cairn("stat", "-s", "data_version", file).orFail().out().strip();
+            sites.cairn("release", "-V", version, file).orFail();
+            long before = sites.readBytes();
+            sites.cairn("stage", "-V", version, "archive/file", file).orFail();
+            assertThat(sites.readBytes() - before).isLessThan(5 * MIB);
+            assertThat(sites.cairn("stat", "-s", "offline_blocks", file).orFail().out().strip()).isEqualTo("0");
+            sites.shell("cmp -i 29M -n 3M archive/file %s; cmp -i 5G -n 1M archive/file %<s".formatted(file));
+
+            sites.cairn("release", "-V", version, file).orFail();
+            sites.shell("printf x | dd of=archive/file bs=1 seek=50000000 conv=notrunc");
+            assertThat(sites.cairn("stage", "-V", version, "archive/file", file).err()).contains("byte 50000000 is not offline");
+        }
     }
 
     @Test

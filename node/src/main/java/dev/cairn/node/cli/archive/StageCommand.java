@@ -1,15 +1,19 @@
 package dev.cairn.node.cli.archive;
 
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Size;
+import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.MapExtents;
+import dev.cairn.trees.tree.FileHandle;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.channels.FileChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import picocli.CommandLine.Command;
@@ -68,15 +72,28 @@ final class StageCommand extends ArchiveCommand {
         bytes = Math.min(bytes, rest);
         long differsAt = -1;
         var before = statMore(path);
-        try (var source = FileChannel.open(archive); var staging = StagingFile.in(path.toRealPath().getParent()); var arena = Arena.ofConfined()) {
+        try (var source = FileChannel.open(archive); var staging = StagingFile.in(path.toRealPath().getParent()); var arena = Arena.ofConfined();
+                var seekable = Files.isRegularFile(archive) ? new FileHandle(archive, Libc.O_RDONLY) : null) {
             var part = arena.allocate(PART_BYTES, BLOCK);
             var verified = VerifiedStage.of(this, path, version, from, bytes, staging);
+            var extents = extents(this, path, target.stat().bytes());
+            var seeker = seekable == null ? null : seekable.seeker(source.size());
             for (long done = 0; done < bytes; ) {
+                var span = extents.at(from + done);
+                long holeEnd = span.isHole() ? span.end() - from : done;
+                // Nothing is staged into a hole, so an archive that reports its own holes wrongly could only lose a warning.
+                long skipsTo = seeker == null || holeEnd == done ? done : Math.min(holeEnd, seeker.skipHole(done));
+                if (skipsTo > done) {
+                    source.position(skipsTo);
+                    done = skipsTo;
+                    continue;
+                }
                 var into = part.asSlice(0, Math.min(PART_BYTES, bytes - done));
                 for (var buffer = into.asByteBuffer(); buffer.hasRemaining(); )
                     if (source.read(buffer) < 0)
                         throw new CommandFailure("%s ends after %d bytes, but %d are to be staged".formatted(archive, done + buffer.position(), bytes));
-                long at = verified != null ? verified.add(from + done, into) : stage(staging, path, ino, from + done, into);
+                long at = done + into.byteSize() <= holeEnd ? firstNonZero(from + done, into)
+                        : verified != null ? verified.add(from + done, into) : stage(staging, path, ino, from + done, into);
                 if (differsAt < 0) differsAt = at;
                 done += into.byteSize();
             }
@@ -88,6 +105,15 @@ final class StageCommand extends ArchiveCommand {
             throw new CommandFailure(("%s: byte %d is not offline and differs from the archive, so it was not staged. Holes and unwritten blocks never"
                     + " become offline: 'cairn setattr -V VERSION -o -s SIZE FILE' makes an empty file offline").formatted(path, differsAt));
         environment().err().println("%s: blocks that were written after data_version %d keep their newer contents, first at byte %d".formatted(path, version, differsAt));
+    }
+
+    static ExtentMap extents(VolumeCommand command, Path path, long size) {
+        return new ExtentMap(request -> command.ask(path, into -> into.mergeFrom(request.build())), 0, size);
+    }
+
+    private static long firstNonZero(long from, MemorySegment part) {
+        long at = part.mismatch(MemorySegment.ofArray(new byte[(int) part.byteSize()]));
+        return at < 0 ? -1 : from + at;
     }
 
     /// Returns the first byte that was not offline and differs, or -1.

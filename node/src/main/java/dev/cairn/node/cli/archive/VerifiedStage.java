@@ -3,6 +3,7 @@ package dev.cairn.node.cli.archive;
 import static dev.cairn.node.cli.VolumeCommand.BLOCK;
 
 import dev.cairn.filesystem.Digests;
+import dev.cairn.fuse.admin.ExtentMap;
 import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
@@ -37,6 +38,7 @@ final class VerifiedStage {
     private final List<Part> parts = new ArrayList<>();
     private final MessageDigest sha256 = Digests.sha256();
     private final MemorySegment buffer = Arena.ofAuto().allocate(StageCommand.PART_BYTES, BLOCK);
+    private final ExtentMap extents;
     private long summedBytes;
 
     private VerifiedStage(VolumeCommand command, Path path, StatMoreReply file, Deque<MapExtentsReply.Row> offline, StagingFile staging) {
@@ -45,6 +47,7 @@ final class VerifiedStage {
         this.file = file;
         this.offline = offline;
         this.staging = staging;
+        extents = StageCommand.extents(command, path, file.getSize());
         version = offline.getFirst().getDataVersion();
     }
 
@@ -101,12 +104,14 @@ final class VerifiedStage {
         for (var part : parts) command.checked(path, staging.handOver(part.stagingOffset, part.bytes, file.getIno(), version, part.offset));
     }
 
-    private void sumFileUpTo(long offset) {
+    private void sumFileUpTo(long offset) throws IOException {
         while (summedBytes < offset) sumFile(Math.min(buffer.byteSize(), offset - summedBytes));
     }
 
-    private MemorySegment sumFile(long bytes) {
-        var read = StageCommand.read(path, summedBytes, buffer.asSlice(0, bytes));
+    private MemorySegment sumFile(long bytes) throws IOException {
+        var span = extents.at(summedBytes);
+        var read = span.isHole() && span.end() >= summedBytes + bytes ? buffer.asSlice(0, bytes).fill((byte) 0)
+                : StageCommand.read(path, summedBytes, buffer.asSlice(0, bytes));
         sum(read, bytes);
         return read;
     }
