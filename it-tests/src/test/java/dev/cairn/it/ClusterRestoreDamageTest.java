@@ -9,6 +9,7 @@ import java.io.RandomAccessFile;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -79,6 +80,45 @@ class ClusterRestoreDamageTest {
             assertThat(server.cairn("scrub", "status", server.mount).out()).contains("unknown at offset").doesNotContain("half at");
             Scratch.eventually(() -> assertThat(Files.readString(disks.getLast(), StandardCharsets.ISO_8859_1).contains("ROT-half"))
                     .as("the bad replica is rewritten").isTrue());
+        }
+    }
+
+    @Test
+    void with_a_disk_out_the_status_counts_every_restore_and_the_check_returns_to_that_disk() throws IOException {
+        assumeTrue(Libc.effectiveUid() == 0, "needs root");
+        try (var cluster = new OwnedCluster()) {
+            var server = cluster.machine("server");
+            var disks = List.of(server.disk("d0", 128 << 20), server.disk("d1", 128 << 20));
+            server.found("--device", disks.getFirst(), "--device", disks.getLast());
+            server.cairn("upgrade", "--format", 6, server.mount).orFail();
+            var names = List.of("first", "second");
+            for (var name : names) {
+                Files.writeString(server.mount.resolve(name), contents(name));
+            }
+            server.cairn("snapshot", "create", "monday", server.mount).orFail();
+            for (var name : names) {
+                Files.delete(server.mount.resolve(name));
+            }
+            Scratch.eventually(() -> assertThat(server.cairn("snapshot", "restore", "--dry-run", "monday", server.mount).out())
+                    .contains("take back 2M"));
+            server.cairn("down", server.mount).orFail();
+            rot(disks.getLast(), "second");
+            var away = Files.move(disks.getLast(), server.home.resolve("away"));
+            server.up().orFail();
+
+            server.cairn("snapshot", "restore", "--no-snapshot", "monday", server.mount.resolve("first")).orFail();
+            Scratch.eventually(() -> assertThat(server.status()).contains("1M of restored or moved blocks in 1 file", "has checked 512K"));
+            server.cairn("snapshot", "restore", "--no-snapshot", "monday", server.mount.resolve("second")).orFail();
+            // The pass waits for the disk for 30 s, and only then would another one begin.
+            Scratch.await(Duration.ofSeconds(15), "both files",
+                    () -> server.status().contains("2M of restored or moved blocks in 2 files"));
+
+            server.cairn("down", server.mount).orFail();
+            Files.move(away, disks.getLast());
+            server.up().orFail();
+            Scratch.eventually(() -> assertThat(Files.readString(disks.getLast(), StandardCharsets.ISO_8859_1).contains("ROT-second"))
+                    .as("the bad replica is rewritten").isTrue());
+            Scratch.eventually(() -> assertThat(server.status()).doesNotContain("unchecked", "data-damaged"));
         }
     }
 

@@ -11,6 +11,7 @@ import dev.cairn.proto.ScrubReport.State;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.UncheckedBlocks;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.replication.map.Availability;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.ReadTx;
 import java.time.Duration;
@@ -34,7 +35,8 @@ final class BlockChecker {
     private static final int NOTES_PER_PAGE = 1024;
     private static final int COUNTED_MAX = 1 << 18;
     private static final Duration SNAPSHOTS_EVERY = Duration.ofSeconds(5);
-    private static final Duration STALLED_AFTER = Duration.ofMinutes(10);
+    /// A count of millions of notes takes a while, and gets only a part of this thread's time.
+    private static final int PAUSE_PER_COUNT_TIME = 20;
     private static final Duration FAILED_RETRY_AFTER = Duration.ofSeconds(10);
     /// A pass returns to a device that is back. Only a new pass learns that a dead one has been replaced.
     private static final Duration INCOMPLETE_RETRY_AFTER = Duration.ofHours(1);
@@ -50,14 +52,15 @@ final class BlockChecker {
     private int cleanSnapshotNr;
     private long snapshotsNanos = System.nanoTime() - SNAPSHOTS_EVERY.toNanos();
     private long lookedVersion = -1;
+    private long countedVersion = -1;
+    private long nextCountNanos = System.nanoTime();
     private boolean trustsState;
 
     // Changed only under this object's monitor.
     private final BlockCheck.Builder state;
     private @Nullable Pass pass;
-    private long doneBytes;
-    private long progressNanos = System.nanoTime();
-    private long triedNanos = progressNanos;
+    private final CheckProgress progress = new CheckProgress(System.nanoTime());
+    private long triedNanos = System.nanoTime();
     private boolean closed;
 
     BlockChecker(DiskPass.Surroundings around, Supplier<Inspection> inspections, BlockCheck saved, Runnable save) {
@@ -81,8 +84,7 @@ final class BlockChecker {
             return UncheckedBlocks.newBuilder().setBytes(live.chunks().uncheckedBytes().get()).build();
         }
         return UncheckedBlocks.newBuilder().setNode(around.node()).setFiles(state.getFiles()).setBytes(state.getBytes())
-                .setDoneBytes(Math.min(doneBytes, state.getBytes()))
-                .setStalled(System.nanoTime() - progressNanos > STALLED_AFTER.toNanos()).build();
+                .setDoneBytes(Math.min(progress.doneBytes(), state.getBytes())).setStalled(progress.isStalled(System.nanoTime())).build();
     }
 
     /// Returns the passes, whose threads end soon.
@@ -95,7 +97,7 @@ final class BlockChecker {
         var _ = state();
         var ending = pass == null ? List.<DiskPass>of() : pass.cancel();
         pass = null;
-        progressNanos = System.nanoTime();
+        progress.noteIdle(System.nanoTime());
         return ending;
     }
 
@@ -140,8 +142,26 @@ final class BlockChecker {
             look();
         } else if (report.getState() == State.FINISHED && (hasPassed(INCOMPLETE_RETRY_AFTER) || hasNewNotes())) {
             update(state().toBuilder().clearHorizon().clearDisks());
+        } else {
+            countAgain();
         }
         return report.getState() == State.RUNNING;
+    }
+
+    /// A pass may be long, or wait for a device. The status also has to show the files that have received blocks since it began.
+    private void countAgain() {
+        long beganNanos = System.nanoTime();
+        long version = live.committed(false).committed().version();
+        if (version == countedVersion || beganNanos - nextCountNanos < 0) {
+            return;
+        }
+        var noted = BlockCheck.newBuilder();
+        var _ = count(live, state().getCheckedSeq(), new HashSet<>(), noted);
+        synchronized (this) {
+            state.setFiles(Math.max(state.getFiles(), noted.getFiles())).setBytes(Math.max(state.getBytes(), noted.getBytes()));
+        }
+        countedVersion = version;
+        nextCountNanos = beganNanos + PAUSE_PER_COUNT_TIME * (System.nanoTime() - beganNanos);
     }
 
     private synchronized boolean hasPassed(Duration time) {
@@ -163,9 +183,9 @@ final class BlockChecker {
             var _ = pass.cancel();
         }
         pass = null;
-        doneBytes = 0;
+        progress.beginPass();
         if (state.getFiles() == 0) {
-            progressNanos = System.nanoTime();
+            progress.noteIdle(System.nanoTime());
         }
         state.clear().mergeFrom(next.build());
     }
@@ -188,10 +208,8 @@ final class BlockChecker {
         if (report.getState() == State.RUNNING) {
             triedNanos = System.nanoTime();
         }
-        if (report.getProgress().getDoneBytes() > doneBytes) {
-            doneBytes = report.getProgress().getDoneBytes();
-            progressNanos = System.nanoTime();
-        }
+        boolean hasDeviceOut = devices.values().stream().anyMatch(Availability::isOut);
+        progress.noteDone(report.getProgress().getDoneBytes(), hasDeviceOut, System.nanoTime());
         return report;
     }
 

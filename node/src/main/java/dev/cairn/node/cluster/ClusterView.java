@@ -55,12 +55,20 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         server.map(ServerAnswer::seen).filter(MountsSeen::hasSnapshots).map(MountsSeen::getSnapshots).ifPresent(report::setSnapshots);
         summary(self).filter(NodeSummary::hasLastScrub).map(NodeSummary::getLastScrub).ifPresent(report::setLastScrub);
         current().filter(NodeSummary::hasScrub).map(NodeSummary::getScrub).forEach(report::addScrubs);
-        current().map(NodeSummary::getUncheckedBlocks).filter(blocks -> blocks.getBytes() > 0)
-                .max(Comparator.comparingLong(UncheckedBlocks::getFiles)).ifPresent(report::setUncheckedBlocks);
+        current().map(NodeSummary::getUncheckedBlocks).filter(blocks -> blocks.getBytes() > 0).reduce(ClusterView::together)
+                .ifPresent(report::setUncheckedBlocks);
         addTiers(report);
         SharedAddressView.of(summaries).ifPresent(report::setSharedAddress);
         report.addAllClients(seen().getClientsList());
         return report.addAllUnknown(unknown(report)).setHealth(health(report)).build();
+    }
+
+    /// The node that leads the check has counted all files. Until then, each node knows only what its own mount has taken back.
+    private static UncheckedBlocks together(UncheckedBlocks one, UncheckedBlocks other) {
+        if (one.getFiles() == 0 && other.getFiles() == 0) {
+            return one.toBuilder().setBytes(one.getBytes() + other.getBytes()).build();
+        }
+        return one.getFiles() >= other.getFiles() ? one : other;
     }
 
     private boolean serverAnswers() {

@@ -57,6 +57,33 @@ class ClusterViewTest {
         assertThat(metrics(report)).doesNotContain("cairn_slot_up", "cairn_snapshots");
     }
 
+    private NodeReport ownBeside(String health, NodeSummary.Builder node) {
+        return ClusterConditions.addDamageOfOthers(NodeReport.newBuilder().setHealth(health), "a", List.of(node.build())).build();
+    }
+
+    @Test
+    void damage_that_another_node_has_found_is_a_warning_until_its_findings_are_taken_over() {
+        assertThat(ownBeside("ok", other.addConditions(condition("waiting", "critical", ""))).getHealth()).isEqualTo("ok");
+        for (var name : List.of("data-damaged", "metadata-damaged", "damage-unlisted")) {
+            var report = ownBeside("ok", other.clearConditions().addConditions(condition(name, "critical", "")));
+            assertThat(report.getHealth()).isEqualTo("warning");
+            assertThat(report.getDamageFoundByList()).containsExactly("b");
+        }
+        assertThat(ownBeside("failed", other).getHealth()).isEqualTo("failed");
+        assertThat(ownBeside("ok", other.setAgeMillis(40_000)).getHealth()).isEqualTo("warning");
+        assertThat(ownBeside("ok", other.setAgeMillis(90_000)).getHealth()).isEqualTo("ok");
+    }
+
+    @Test
+    void unchecked_blocks_add_up_until_a_node_has_counted_them_all() {
+        other.getUncheckedBlocksBuilder().setBytes(100);
+        var third = NodeSummary.newBuilder().setNode("c");
+        third.getUncheckedBlocksBuilder().setBytes(20);
+        assertThat(view(other, third).getUncheckedBlocks().getBytes()).isEqualTo(120);
+        third.getUncheckedBlocksBuilder().setNode("c").setFiles(3).setBytes(130);
+        assertThat(view(other, third).getUncheckedBlocks()).isEqualTo(third.getUncheckedBlocks());
+    }
+
     @Test
     void the_waits_and_conditions_of_a_stale_node_are_not_shown_as_current() {
         other.addWaits(MountWait.newBuilder().setOperation("write")).addConditions(condition("waiting", "critical", "/b: write"));
