@@ -144,7 +144,7 @@ class RestoredDamageTest extends OnTwoMounts {
                 .containsAnyOf("create 0", "nothing to restore", "copy 4K, take back 1020K"));
         var restore = run("snapshot restore --no-snapshot monday dir");
         assertThat(restore.code()).isOne();
-        assertThat(restore.err()).contains("dir/file", "Input/output error");
+        assertThat(restore.err()).contains("dir/file").containsIgnoringCase("input/output error");
         assertThat(a.resolve("dir/file")).doesNotExist();
     }
 
@@ -219,6 +219,8 @@ class RestoredDamageTest extends OnTwoMounts {
     @Test
     void a_restore_does_not_pass_an_unchanged_file_that_shares_known_damage_with_the_snapshot() throws IOException {
         run("snapshot create monday").orFail();
+        // The kernel's cache must not hide the damage.
+        shell("cmp ../b/dir/file ../b/.snapshots/monday/dir/file");
         rot();
         try (var scrubber = open()) {
             scrubAndRecord(scrubber);

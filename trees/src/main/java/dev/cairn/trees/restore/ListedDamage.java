@@ -1,10 +1,12 @@
 package dev.cairn.trees.restore;
 
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.proto.ScrubFindings;
 import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.trees.tree.FileHandle;
 import java.io.IOException;
-import java.io.RandomAccessFile;
+import java.lang.foreign.Arena;
 import java.nio.file.Files;
 import java.util.HashMap;
 import java.util.List;
@@ -42,10 +44,14 @@ final class ListedDamage {
         if (offsets == null || file.status().type() != HeldFile.REGULAR || !Files.isReadable(file.path())) {
             return Optional.empty();
         }
-        try (var contents = new RandomAccessFile(file.path().toFile(), "r")) {
+        // The kernel may have cached the block before it went bad.
+        try (var contents = new FileHandle(file.path(), FileHandle.UNCACHED); var arena = Arena.ofConfined()) {
+            var block = arena.allocate(Sizes.BLOCK_BYTES, Sizes.BLOCK_BYTES);
             for (long offset : offsets) {
-                contents.seek(offset);
-                contents.read();
+                long start = offset - offset % Sizes.BLOCK_BYTES;
+                if (start < file.status().bytes()) {
+                    contents.read(block, start, 1);
+                }
             }
             return Optional.empty();
         } catch (IOException e) {
