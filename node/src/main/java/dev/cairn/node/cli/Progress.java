@@ -90,7 +90,8 @@ public record Progress(PrintStream err, String command) {
                 spoken = now;
                 err.printf("%s: %s ... (%d s)%n", command, what.get(), (now - start) / 1_000_000_000L);
             }
-            sleep(LOOK_AGAIN);
+            // Each question costs the node a whole status, which slows its start. A short wait is still noticed at once.
+            sleep(Duration.ofNanos(Math.clamp((now - start) / 20, LOOK_AGAIN.toNanos(), RENEW.toNanos())));
         }
         return true;
     }
