@@ -26,7 +26,8 @@ record Change(String since, SortedSet<String> files) {
     static Change of(Path root, String revision) throws IOException, InterruptedException {
         if (!revision.isEmpty()) {
             return since(root, revision).orElseThrow(() -> new IllegalArgumentException(
-                    "--covering needs a revision that git knows, as in --covering HEAD~3, and " + revision + " is none"));
+                    "--covering needs a revision that git knows, as in --covering HEAD~3, and " + revision + " is none;"
+                    + " write the names of jobs before --covering"));
         }
         for (String base : List.of("main", "origin/main", "HEAD")) {
             Optional<Change> change = since(root, base);
@@ -53,7 +54,7 @@ record Change(String since, SortedSet<String> files) {
         return Optional.of(new Change(revision, files));
     }
 
-    /// Returns the tree's files by their paths. Only those that [Covering#isSearched] come with their text.
+    /// Returns the tree's files by their paths. Only those that [TestSources#isSearched] come with their text.
     static Map<String, String> tree(Path root) throws IOException {
         Map<String, String> tree = new TreeMap<>();
         Files.walkFileTree(root, new SimpleFileVisitor<>() {
@@ -66,7 +67,7 @@ record Change(String since, SortedSet<String> files) {
             @Override
             public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) throws IOException {
                 String path = root.relativize(file).toString();
-                tree.put(path, Covering.isSearched(path) ? Files.readString(file, ISO_8859_1) : "");
+                tree.put(path, TestSources.isSearched(path) ? Files.readString(file, ISO_8859_1) : "");
                 return FileVisitResult.CONTINUE;
             }
         });

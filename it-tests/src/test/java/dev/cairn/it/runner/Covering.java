@@ -1,18 +1,17 @@
 package dev.cairn.it.runner;
 
-import java.util.ArrayDeque;
+import static dev.cairn.it.runner.TestSources.className;
+import static dev.cairn.it.runner.TestSources.classesOf;
+import static dev.cairn.it.runner.TestSources.isSearched;
+import static dev.cairn.it.runner.TestSources.name;
+
 import java.util.Collection;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.TreeSet;
-import java.util.regex.MatchResult;
-import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /// Chooses the jobs that cover some changed files, and says why. It does no I/O. docs/design/testing.md has the rules.
@@ -21,12 +20,6 @@ import java.util.stream.Stream;
 /// starts, so a table says that.
 final class Covering {
     static final String TABLE = ".ci/covering";
-    private static final Pattern CLASS_FILE = Pattern.compile("[^/]+/src/(?:main|test)/java/(.*)\\.java");
-    private static final Pattern COMMENT = Pattern.compile("(?m)^\\s*(//|#).*");
-    private static final Pattern WORD = Pattern.compile("\\w+");
-    private static final Pattern FILE_NAME = Pattern.compile("[\\w@-]+(\\.[\\w-]+)*");
-    /// Python's imports name other scripts without their endings, and so does a shell's loop over its parts.
-    private static final Pattern LINE_WITH_STEMS = Pattern.compile("(?m)^\\s*(import|from|for) .*");
 
     /// An entry of the table, which explains the form.
     record Entry(List<String> sources, List<String> tests) {
@@ -38,16 +31,16 @@ final class Covering {
     final List<Entry> table;
     private final Map<String, String> tree;
     private final Collection<String> changed;
-    private final Map<String, List<String>> filesByName;
-    private final Map<String, Set<String>> namedFiles = new HashMap<>();
+    private final TestSources sources;
 
-    /// @param tree    has the text of each file that [#isSearched], and at least the path of every other file
+    /// @param tree    has the text of each file that [TestSources#isSearched], and at least the path of every other file
     /// @param changed may include deleted files
     Covering(String table, Map<String, String> tree, Collection<String> changed) {
-        this.table = Stream.of(COMMENT.matcher(table).replaceAll("").strip().split("\\n+(?=\\S)")).map(Covering::entry).toList();
+        String entries = TestSources.COMMENT.matcher(table).replaceAll("").strip();
+        this.table = Stream.of(entries.split("\\n+(?=\\S)")).map(Covering::entry).toList();
         this.tree = tree;
         this.changed = changed;
-        filesByName = Stream.concat(tree.keySet().stream(), changed.stream()).distinct().collect(Collectors.groupingBy(Covering::name));
+        sources = new TestSources(tree, changed);
     }
 
     private static Entry entry(String text) {
@@ -58,11 +51,6 @@ final class Covering {
         return new Entry(List.of(sides[0].strip().split("\\s+")), List.of(sides[1].strip().split("\\s+")));
     }
 
-    /// Whether the file is a source of the tests, and so can name further files that a test uses.
-    static boolean isSearched(String path) {
-        return path.matches("[^/]+/(src/test|bench)/.*\\.(java|sh|py)");
-    }
-
     /// Returns the names of the chosen jobs, each with the reason.
     ///
     /// @param all has every job, because a file is unknown only if no job uses it
@@ -70,7 +58,7 @@ final class Covering {
         Map<String, String> reasons = new TreeMap<>();
         Set<String> usedByAny = new HashSet<>();
         for (Job job : all) {
-            Set<String> used = filesUsedBy(job);
+            Set<String> used = sources.filesUsedBy(job);
             usedByAny.addAll(used);
             firstReason(job, used).ifPresent(reason -> reasons.put(job.name(), reason));
         }
@@ -117,67 +105,7 @@ final class Covering {
     /// Many modules have a unit test whose name begins with `Mount`, so a star stands only for classes of `it-tests`.
     static boolean matches(String pattern, Job job) {
         boolean isWholeSystem = job.module().equals("it-tests");
-        return pattern.equals(job.module()) || Plan.matchesPattern(pattern, job.name()) || classesOf(job).map(Covering::simpleName)
+        return pattern.equals(job.module()) || Plan.matchesPattern(pattern, job.name()) || classesOf(job).map(TestSources::simpleName)
                 .anyMatch(name -> isWholeSystem ? Plan.matchesPattern(pattern, name) : pattern.equals(name));
-    }
-
-    private static String simpleName(String className) {
-        return className.substring(className.lastIndexOf('.') + 1);
-    }
-
-    private static Stream<String> classesOf(Job job) {
-        return job.selectors().stream().map(selector -> selector.split("#")[0]);
-    }
-
-    private Set<String> filesUsedBy(Job job) {
-        Set<String> used = new HashSet<>();
-        var open = new ArrayDeque<String>();
-        classesOf(job).forEach(name -> filesCalled(simpleName(name) + ".java").stream()
-                .filter(path -> className(path).equals(Optional.of(name))).forEach(open::add));
-        while (!open.isEmpty()) {
-            String path = open.remove();
-            if (used.add(path) && isSearched(path)) {
-                open.addAll(namedFiles.computeIfAbsent(path, this::filesNamedIn));
-            }
-        }
-        return used;
-    }
-
-    private Set<String> filesNamedIn(String path) {
-        String code = COMMENT.matcher(tree.getOrDefault(path, "")).replaceAll("");
-        Set<String> named = new TreeSet<>();
-        // Files such as `cairn` and `test` have names that every test contains, so only a name with an ending counts.
-        found(FILE_NAME, code).filter(name -> name.contains(".")).forEach(name -> named.addAll(filesCalled(name)));
-        if (path.endsWith(".java")) {
-            found(WORD, code).flatMap(word -> filesCalled(word + ".java").stream()).filter(other -> canSee(path, code, other))
-                    .forEach(named::add);
-        } else {
-            String ending = path.substring(path.lastIndexOf('.'));
-            found(LINE_WITH_STEMS, code).flatMap(line -> found(FILE_NAME, line)).forEach(stem -> named.addAll(filesCalled(stem + ending)));
-        }
-        return named;
-    }
-
-    /// Several packages have a class `History` or `World`.
-    private static boolean canSee(String path, String code, String other) {
-        String ownPackage = className(path).orElse("").replaceFirst("[^.]*$", "");
-        return className(other).filter(name -> name.replaceFirst("[^.]*$", "").equals(ownPackage) || code.contains(name)).isPresent();
-    }
-
-    private List<String> filesCalled(String name) {
-        return filesByName.getOrDefault(name, List.of());
-    }
-
-    private static Stream<String> found(Pattern pattern, String text) {
-        return pattern.matcher(text).results().map(MatchResult::group).distinct();
-    }
-
-    private static Optional<String> className(String path) {
-        var file = CLASS_FILE.matcher(path);
-        return file.matches() ? Optional.of(file.group(1).replace('/', '.')) : Optional.empty();
-    }
-
-    private static String name(String path) {
-        return path.substring(path.lastIndexOf('/') + 1);
     }
 }

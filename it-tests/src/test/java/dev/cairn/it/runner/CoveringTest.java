@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -57,6 +58,15 @@ class CoveringTest {
         assertThat(chosen("docs/one.md")).containsOnlyKeys("near", "prose").containsEntry("near", "uses one.md");
         assertThat(chosen("docs/two.md", "docs/three.md")).containsOnlyKeys("far", "prose");
         assertThat(chosen(IT + "DeletedTest.java")).containsOnlyKeys("prose", "lint");
+    }
+
+    @Test
+    void an_edit_of_a_script_changes_the_fingerprints_of_the_jobs_that_use_it() {
+        var edited = new HashMap<>(TREE);
+        edited.put(SCRIPTS + "client.py", "def ask(): pass");
+        var before = new TestSources(TREE, List.of()).fingerprints(JOBS);
+        var after = new TestSources(edited, List.of()).fingerprints(JOBS);
+        assertThat(before.keySet()).filteredOn(job -> !before.get(job).equals(after.get(job))).containsExactlyInAnyOrder("far", "lint");
     }
 
     @Test

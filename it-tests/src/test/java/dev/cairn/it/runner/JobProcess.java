@@ -12,8 +12,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -36,6 +38,8 @@ final class JobProcess {
 
     private final Options options;
     private final boolean hasMountNamespaces;
+    private final Map<String, Process> runningById = new ConcurrentHashMap<>();
+    private volatile boolean areKilled;
 
     JobProcess(Options options) throws IOException, InterruptedException {
         this.options = options;
@@ -49,18 +53,17 @@ final class JobProcess {
                 : new ProcessBuilder(job.equals(Job.LINT) ? List.of("lint/run") : List.of("./cairn", "prepare"));
         String id = UUID.randomUUID().toString();
         builder.environment().put(MARK, id);
-        Optional<CpuAccount> account = CpuAccount.open("cairn-job-" + id);
+        Optional<CpuAccount> account = CpuAccount.open(id);
         account.ifPresent(own -> builder.command(Stream.concat(own.launcher().stream(), builder.command().stream()).toList()));
         Process process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).redirectInput(new File("/dev/null")).start();
+        runningById.put(id, process);
         Duration limit = options.search().plus(options.sets("cairn.long") ? Duration.ofDays(1) : Duration.ofMinutes(30));
         boolean budgetEndsFirst = budgetLeft.compareTo(limit) < 0;
         boolean ended = process.waitFor(budgetEndsFirst ? budgetLeft : limit);
         // The outcomes are read first, because the kill makes the running test fail.
         List<Outcome> outcomes = new ArrayList<>(Files.readAllLines(results).stream().map(Outcome::parse).toList());
         if (!ended) {
-            // A process that waits for a dead mount survives this, so nobody waits for its end.
-            process.descendants().forEach(ProcessHandle::destroyForcibly);
-            ProcessHandle.allProcesses().filter(other -> hasMark(other, id)).forEach(ProcessHandle::destroyForcibly);
+            kill(id, process);
             if (!budgetEndsFirst) {
                 outcomes.add(failure(job, "the job was killed after " + limit.toMinutes() + " minutes"));
             }
@@ -72,7 +75,27 @@ final class JobProcess {
         } else if (outcomes.isEmpty() && options.selectsClasses()) {
             outcomes.add(failure(job, "no %s has this name".formatted(job.searches() ? "simulation" : "test")));
         }
+        runningById.remove(id);
         return new End(outcomes, !ended && budgetEndsFirst, account.isPresent() ? account.get().close() : Duration.ZERO);
+    }
+
+    /// Kills the running jobs with their nodes, and returns whether there were any.
+    boolean killAll() {
+        areKilled = true;
+        var running = Map.copyOf(runningById);
+        running.forEach(JobProcess::kill);
+        return !running.isEmpty();
+    }
+
+    /// A job that ends now has no result.
+    boolean areKilled() {
+        return areKilled;
+    }
+
+    /// A process that waits for a dead mount survives this, so nobody waits for its end.
+    private static void kill(String id, Process process) {
+        process.descendants().forEach(ProcessHandle::destroyForcibly);
+        ProcessHandle.allProcesses().filter(other -> hasMark(other, id)).forEach(ProcessHandle::destroyForcibly);
     }
 
     private Outcome failure(Job job, String why) {

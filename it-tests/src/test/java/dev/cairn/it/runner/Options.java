@@ -73,6 +73,9 @@ record Options(Job.Part part, List<String> names, int rounds, boolean skipTests,
             } else if (word.equals("--pending")) {
                 onlyPending = true;
             } else if (word.equals("--covering")) {
+                if (covering.isPresent()) {
+                    throw new IllegalArgumentException("--covering takes one revision, so give it once");
+                }
                 boolean hasRevision = i + 1 < words.length && !words[i + 1].matches("-.*|all|slow|search");
                 covering = Optional.of(hasRevision ? words[++i] : "");
             } else if (word.equals("--list")) {

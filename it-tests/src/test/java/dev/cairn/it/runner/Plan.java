@@ -9,7 +9,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 
 /// Chooses the tests that a command line asks for, and groups them into jobs.
 final class Plan {
@@ -67,12 +66,6 @@ final class Plan {
         return options.names().isEmpty() && options.budget().isEmpty() && OLD_ROLLING_UPGRADE.matcher(job.name()).matches();
     }
 
-    static Map<String, String> fingerprints(List<Job> jobs, List<TestClass> classes) {
-        Map<String, Long> byClass = classes.stream().collect(Collectors.toMap(TestClass::name, TestClass::fingerprint, Long::sum));
-        return jobs.stream().collect(Collectors.toMap(Job::name,
-                job -> Integer.toHexString(job.selectors().stream().map(name -> byClass.get(name.split("#")[0])).toList().hashCode())));
-    }
-
     private static void requireMatches(Options options, String what, Predicate<String> hasMatch) {
         for (String name : options.names()) {
             if (!hasMatch.test(name)) {
@@ -114,7 +107,7 @@ final class Plan {
 
     private static Job job(TestClass type, SplitMethod method) {
         return new Job(type.module(), ownName(type) + "." + method.name(), List.of(type.name() + "#" + method.name()), Part.WHOLE,
-                List.of(), kind(type, List.of(method)));
+                List.of(), kind(type, List.of(method)), type.tags().contains(OPTIMISED));
     }
 
     private static Job search(List<TestClass> classes, Options options) {

@@ -2,6 +2,7 @@ package dev.cairn.it.runner;
 
 import dev.cairn.it.runner.Outcome.Result;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -21,17 +22,18 @@ final class Results {
 
     enum Verdict {
         PASSED, FAILED,
-        /// The job has run no test.
+        /// The job has run no test, or the machine lacks something for one of them.
         SKIPPED,
         /// The budget ended before the job did.
         STOPPED;
 
-        static Verdict of(List<Outcome> outcomes, boolean isStopped) {
+        /// @param lacksSomething whether a test was skipped for a reason that `.ci/skips` does not list
+        static Verdict of(List<Outcome> outcomes, boolean isStopped, boolean lacksSomething) {
             if (Result.FAILED.countIn(outcomes) > 0) {
                 return FAILED;
             }
             boolean hasOnlySkips = Result.SKIPPED.countIn(outcomes) > 0 && Result.PASSED.countIn(outcomes) == 0;
-            return isStopped ? STOPPED : hasOnlySkips ? SKIPPED : PASSED;
+            return isStopped ? STOPPED : hasOnlySkips || lacksSomething ? SKIPPED : PASSED;
         }
     }
 
@@ -47,7 +49,7 @@ final class Results {
     static Map<String, Entry> read(Path file) throws IOException {
         Map<String, Entry> entries = new TreeMap<>();
         if (Files.exists(file)) {
-            for (String line : Files.readAllLines(file)) {
+            for (String line : new String(Files.readAllBytes(file), StandardCharsets.UTF_8).lines().toList()) {
                 String[] fields = line.split(" ", 7);
                 try {
                     String[] seconds = (fields[2] + "/0").split("/");
@@ -64,6 +66,11 @@ final class Results {
 
     static synchronized void put(Path file, String job, Entry entry) throws IOException {
         Map<String, Entry> entries = read(file);
+        Entry former = entries.get(job);
+        if (former != null && former.verdict() == Verdict.FAILED && entry.verdict() == Verdict.SKIPPED) {
+            // The skipped test may be the one that has failed.
+            return;
+        }
         entries.put(job, entry);
         var text = new StringBuilder();
         entries.forEach((name, last) -> text.append("%s %s %s %s %s %s %s".formatted(name, last.verdict(),

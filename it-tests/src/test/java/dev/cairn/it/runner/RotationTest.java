@@ -109,8 +109,11 @@ class RotationTest {
     @Test
     void a_job_is_pending_until_its_present_tests_have_passed_on_the_present_product() {
         var skip = new Outcome(Outcome.Result.SKIPPED, "A#b", "needs root");
-        assertThat(Verdict.of(List.of(skip), false)).isEqualTo(Verdict.SKIPPED);
-        assertThat(Verdict.of(List.of(skip, new Outcome(Outcome.Result.PASSED, "A#c", "")), false)).isEqualTo(Verdict.PASSED);
+        assertThat(Verdict.of(List.of(skip), false, false)).isEqualTo(Verdict.SKIPPED);
+        var skipAndPass = List.of(skip, new Outcome(Outcome.Result.PASSED, "A#c", ""));
+        assertThat(Verdict.of(skipAndPass, false, false)).isEqualTo(Verdict.PASSED);
+        assertThat(Verdict.of(skipAndPass, false, true)).isEqualTo(Verdict.SKIPPED);
+        assertThat(Verdict.of(List.of(skip, new Outcome(Outcome.Result.FAILED, "A#c", "")), false, true)).isEqualTo(Verdict.FAILED);
         var names = List.of("passed", "elsewhere", "failed", "skipped", "changed", "new");
         var rotation = new Rotation(Map.of("elsewhere", entry(Verdict.PASSED, "a", 1), "failed", entry(Verdict.PASSED, "a", 1)),
                 Map.of("passed", entry(Verdict.PASSED, "a", 2), "failed", entry(Verdict.FAILED, "a", 2),
@@ -139,9 +142,12 @@ class RotationTest {
     void results_are_kept_and_a_damaged_line_is_named(@TempDir Path dir) throws Exception {
         Path file = dir.resolve("new/results");
         Results.put(file, "a", entry(Verdict.FAILED, "1", 1));
+        Results.put(file, "a", entry(Verdict.SKIPPED, "1", 2));
         Results.put(file, "b", entry(Verdict.SKIPPED, "2", 2));
         assertThat(Results.read(file)).isEqualTo(Map.of("a", entry(Verdict.FAILED, "1", 1), "b", entry(Verdict.SKIPPED, "2", 2)));
         Files.writeString(file, "a FAI");
         assertThatThrownBy(() -> Results.read(file)).hasMessageContaining("'a FAI': delete that line");
+        Files.write(file, new byte[] {(byte) 0xff});
+        assertThatThrownBy(() -> Results.read(file)).hasMessageContainingAll(file.toString(), "delete that line");
     }
 }

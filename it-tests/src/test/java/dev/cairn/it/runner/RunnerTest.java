@@ -25,7 +25,7 @@ class RunnerTest {
             type("it-tests", "dev.cairn.it.FailoverTest", "slow", "exclusive"));
 
     private static TestClass type(String module, String name, String... tags) {
-        return new TestClass(module, name, Set.of(tags), tags.length > 0, List.of(), 0);
+        return new TestClass(module, name, Set.of(tags), tags.length > 0, List.of());
     }
 
     private static List<String> selected(String... words) {
@@ -44,9 +44,9 @@ class RunnerTest {
 
     @Test
     void the_quick_and_the_slow_jobs_together_are_all_jobs() {
-        var classes = List.of(new TestClass("node", "a.MixedTest", Set.of(), true, List.of(), 0),
+        var classes = List.of(new TestClass("node", "a.MixedTest", Set.of(), true, List.of()),
                 new TestClass("node", "a.LongTest", Set.of("slow", "split"), true,
-                        List.of(new SplitMethod("one", Set.of()), new SplitMethod("two", Set.of())), 0));
+                        List.of(new SplitMethod("one", Set.of()), new SplitMethod("two", Set.of()))));
         assertThat(Plan.of(classes, Options.parse("all", "node"))).map(job -> job.part() + " " + job.selectors())
                 .containsExactly("QUICK [a.MixedTest]", "SLOW [a.MixedTest]", "WHOLE [a.LongTest#one]", "WHOLE [a.LongTest#two]");
         assertThat(Plan.of(classes, Options.parse())).extracting(Job::name).containsExactly("node");
@@ -59,7 +59,7 @@ class RunnerTest {
     @Test
     void an_exclusive_method_makes_only_the_jobs_exclusive_that_run_it() {
         var classes = List.of(new TestClass("node", "a.LongTest", Set.of("slow", "split", "cluster"), true,
-                List.of(new SplitMethod("timed", Set.of("exclusive")), new SplitMethod("untimed", Set.of())), 0));
+                List.of(new SplitMethod("timed", Set.of("exclusive")), new SplitMethod("untimed", Set.of()))));
         assertThat(Plan.of(classes, Options.parse("all", "node"))).extracting(Job::kind).containsExactly(Kind.EXCLUSIVE, Kind.CLUSTER);
         assertThat(Plan.of(classes, Options.parse("LongTest"))).extracting(Job::kind).containsExactly(Kind.EXCLUSIVE);
     }

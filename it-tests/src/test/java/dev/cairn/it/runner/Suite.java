@@ -38,7 +38,8 @@ final class Suite {
         this.options = options;
         List<TestClass> classes = TestClass.findAll(Path.of(""));
         List<Job> plan = Plan.of(classes, options);
-        rotation = new Rotation(Results.read(Results.COMMITTED), Results.read(Results.LOCAL), Plan.fingerprints(plan, classes));
+        rotation = new Rotation(Results.read(Results.COMMITTED), Results.read(Results.LOCAL),
+                new TestSources(Change.tree(Path.of(".")), List.of()).fingerprints(plan));
         covering = options.covering().isPresent() ? jobsCovering(options.covering().get(), classes) : Map.of();
         Predicate<Job> covers = job -> options.covering().isEmpty() || job.searches() || covering.containsKey(job.name());
         Predicate<Job> wanted = covers.and(job -> !options.onlyPending() || rotation.whyPending(job, product).isPresent());
@@ -73,12 +74,19 @@ final class Suite {
                             suite.leftOut.contains(job) ? " (left out unless it is named)" : ""));
             return;
         }
-        // Ctrl-C reaches the whole process group, but kill(1) reaches only this process.
-        Runtime.getRuntime().addShutdownHook(new Thread(() -> ProcessHandle.current().descendants().forEach(ProcessHandle::destroy)));
+        CpuAccount.removeAbandoned();
+        // Ctrl-C reaches no node, and kill(1) reaches only this process.
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+            if (suite.processes.killAll()) {
+                System.err.println("test: the run was interrupted, and its results so far are kept: repeat the command with --pending");
+            }
+        }));
         for (int round = 1; round <= suite.options.rounds(); round++) {
             suite.play(round);
         }
-        System.exit(suite.report.finish(Duration.between(suite.began, Instant.now())) ? 0 : 1);
+        if (!suite.processes.areKilled()) {
+            System.exit(suite.report.finish(Duration.between(suite.began, Instant.now())) ? 0 : 1);
+        }
     }
 
     private void play(int round) throws Exception {
@@ -116,7 +124,7 @@ final class Suite {
         List<Job> running = new ArrayList<>();
         try (var threads = Executors.newCachedThreadPool()) {
             var ended = new ExecutorCompletionService<Job>(threads);
-            while (true) {
+            while (!processes.areKilled()) {
                 Optional<Job> next = lanes.next(waiting.stream().filter(job -> rotation.fits(job, timeLeft())).toList(), running);
                 if (next.isPresent()) {
                     waiting.remove(next.get());
@@ -142,6 +150,9 @@ final class Suite {
         List<String> properties = Stream.concat(common.stream(), job.properties().stream())
                 .filter(property -> job.searches() || !options.searches() || !property.startsWith(SEED)).toList();
         JobProcess.End end = processes.run(job, properties, log, timeLeft());
+        if (processes.areKilled()) {
+            return job;
+        }
         Duration took = Duration.between(jobBegan, Instant.now());
         List<Outcome> outcomes = Stream.concat(end.outcomes().stream().map(outcome -> options.skips().judge(job.name(), outcome)),
                 end.stopped() ? unfinished(job).stream() : Stream.empty()).toList();
@@ -149,12 +160,13 @@ final class Suite {
         JUnitXml.write(log.resolveSibling("TEST-" + job.name() + ".xml"), job.name(), outcomes, took);
         // A pass with other properties must not clear a failure.
         boolean isUsual = job.searches() ? options.budget().isPresent() && properties.size() == 1 : properties.equals(job.properties());
-        Verdict verdict = Verdict.of(outcomes, end.stopped());
-        if (isUsual && !options.selectsClasses() && hasOnlyKnownSkips(job, outcomes)) {
+        Optional<Outcome> unlisted = unlistedSkip(job, outcomes);
+        Verdict verdict = Verdict.of(outcomes, end.stopped(), unlisted.isPresent());
+        if (isUsual && !options.selectsClasses()) {
             String fingerprint = job.searches() ? properties.getFirst().substring(SEED.length())
                     : rotation.fingerprints().getOrDefault(job.name(), "0");
             Results.put(Results.LOCAL, job.name(), new Results.Entry(verdict, took, end.cpu(), fingerprint, began, product,
-                    verdict == Verdict.SKIPPED ? outcomes.getFirst().reason() : ""));
+                    verdict == Verdict.SKIPPED ? unlisted.orElse(outcomes.getFirst()).reason() : ""));
         }
         if (isUsual && !options.selectsClasses() && verdict == Verdict.PASSED) {
             rotation.outgrown(job, took).ifPresent(before -> report.grown(job.name(), before, took));
@@ -162,10 +174,9 @@ final class Suite {
         return job;
     }
 
-    /// A skip that nobody has judged must not clear a failure either.
-    private boolean hasOnlyKnownSkips(Job job, List<Outcome> outcomes) {
+    private Optional<Outcome> unlistedSkip(Job job, List<Outcome> outcomes) {
         var known = options.skips().equals(AllowedSkips.ANY) ? Options.readSkips(".ci/skips") : options.skips();
-        return outcomes.stream().allMatch(outcome -> known.judge(job.name(), outcome).equals(outcome));
+        return outcomes.stream().filter(outcome -> !known.judge(job.name(), outcome).equals(outcome)).findFirst();
     }
 
     /// Defers the job, or returns its failure if it is required.

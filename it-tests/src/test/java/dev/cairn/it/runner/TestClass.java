@@ -12,7 +12,6 @@ import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import java.util.zip.CRC32;
 import org.junit.jupiter.api.Tag;
 import org.junit.platform.commons.annotation.Testable;
 import org.junit.platform.commons.support.AnnotationSupport;
@@ -23,8 +22,7 @@ import org.junit.platform.commons.support.HierarchyTraversalMode;
 /// @param tags         those of the class itself
 /// @param hasSlowTests whether the class or something in it is tagged `slow`
 /// @param splitMethods the tests of a class that is tagged `split`, each of which is a job
-/// @param fingerprint  of the source, and of the scripts that it names
-record TestClass(String module, String name, Set<String> tags, boolean hasSlowTests, List<SplitMethod> splitMethods, long fingerprint) {
+record TestClass(String module, String name, Set<String> tags, boolean hasSlowTests, List<SplitMethod> splitMethods) {
     /// @param tags those of the method itself
     record SplitMethod(String name, Set<String> tags) {}
 
@@ -40,31 +38,23 @@ record TestClass(String module, String name, Set<String> tags, boolean hasSlowTe
     static List<TestClass> findIn(Path root, String module) throws IOException, ClassNotFoundException {
         List<TestClass> classes = new ArrayList<>();
         Path sources = root.resolve(module, "src/test/java");
-        List<Path> scripts = files(sources.resolveSibling("resources"), ".*\\.(sh|py)");
         for (Path file : files(sources, "\\w+\\.java")) {
             String name = sources.relativize(file).toString().replaceFirst("\\.java$", "").replace('/', '.');
             Class<?> type = Class.forName(name, false, TestClass.class.getClassLoader());
             if (!Modifier.isAbstract(type.getModifiers())) {
-                classes.add(of(module, type, Files.readString(file), scripts));
+                classes.add(of(module, type, Files.readString(file)));
             }
         }
         return classes;
     }
 
-    private static TestClass of(String module, Class<?> type, String source, List<Path> scripts) throws IOException {
+    private static TestClass of(String module, Class<?> type, String source) {
         Set<String> tags = tagsOf(type);
         List<SplitMethod> methods = !tags.contains("split") ? List.of()
                 : AnnotationSupport.findAnnotatedMethods(type, Testable.class, HierarchyTraversalMode.TOP_DOWN).stream()
                         .map(method -> new SplitMethod(method.getName(), tagsOf(method))).distinct()
                         .sorted(Comparator.comparing(SplitMethod::name)).toList();
-        var ofScripts = new CRC32();
-        for (Path script : scripts) {
-            if (source.contains(script.getFileName().toString())) {
-                ofScripts.update(Files.readAllBytes(script));
-            }
-        }
-        return new TestClass(module, type.getName(), tags, tags.contains(Plan.SLOW) || source.contains("Tag(\"slow\")"), methods,
-                source.hashCode() + ofScripts.getValue());
+        return new TestClass(module, type.getName(), tags, tags.contains(Plan.SLOW) || source.contains("Tag(\"slow\")"), methods);
     }
 
     private static Set<String> tagsOf(AnnotatedElement element) {
