@@ -10,18 +10,14 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.SplittableRandom;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /// The guides' commands start Samba, NFS-Ganesha and versitygw under a real systemd, with the files of deploy/, and real clients use them.
 @Tag("slow")
 @Tag("split")
-// The script and the first build of versitygw have limits of their own, which together exceed the usual one.
-@Timeout(value = 3, unit = TimeUnit.HOURS)
 class GatewaysTest {
     static final boolean LONG = Boolean.getBoolean("cairn.long");
     private static final Path ROOT = TestVolume.repositoryRoot();
@@ -49,11 +45,11 @@ class GatewaysTest {
     }
 
     private static void run(Protocols protocols, Stream<String> steps) throws IOException {
-        run("gateways.sh", Duration.ofMinutes(14), protocols, steps);
+        run("gateways.sh", protocols, steps);
     }
 
     /// The script gets the repository, a directory, versitygw and the steps.
-    static void run(String script, Duration limit, Protocols protocols, Stream<String> steps) throws IOException {
+    static void run(String script, Protocols protocols, Stream<String> steps) throws IOException {
         BootTest.needsNamespaces();
         DebianTool.assumeThere("smbd", "samba samba-vfs-modules");
         DebianTool.assumeThere("smbclient", "smbclient");
@@ -67,21 +63,18 @@ class GatewaysTest {
         }
         try (var scratch = new Scratch()) {
             var arguments = Stream.concat(Stream.of(ROOT, scratch.dir, versitygw), steps).toArray();
-            System.out.println(TestVolume.program(LONG ? Duration.ofHours(2) : limit, "bash", script, arguments).orFail().out());
+            System.out.println(TestVolume.program(Duration.ofMinutes(LONG ? 60 : 14), "bash", script, arguments).orFail().out());
         }
     }
 
-    /// Builds the guide's version, once. Skips the test if the machine cannot build it.
+    /// Builds the guide's version, once.
     private static Path versitygw() throws IOException {
         var module = Pattern.compile("go install (\\S+/(\\S+))").matcher(Files.readString(ROOT.resolve("docs/guides/s3.md")))
                 .results().findFirst().orElseThrow();
         Path program = Path.of(System.getProperty("user.home"), ".cache/cairn-tests", module.group(2), "versitygw");
         if (!Files.exists(program)) {
             DebianTool.assumeInstalled("go", "golang-go");
-            var built = TestVolume.program(Duration.ofMinutes(14), "bash", "go-program.sh", module.group(1), program.getParent());
-            System.out.println(built.err());
-            assumeTrue(built.code() == 0,
-                    () -> module.group(2) + " cannot be fetched or built: " + built.err().lines().reduce("", (_, last) -> last));
+            TestVolume.program(Duration.ofMinutes(14), "bash", "go-program.sh", module.group(1), program.getParent()).orFail();
         }
         return program;
     }

@@ -15,7 +15,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -28,7 +27,6 @@ import org.junit.jupiter.api.TestInfo;
 @Tag("cluster")
 class SecretTest {
     private static final Duration LIMIT = Duration.ofMinutes(3);
-    private static final Duration WRITER_PAUSE = Duration.ofMillis(100);
 
     private final Scratch scratch = new Scratch();
     private final Path meta = scratch.file("meta", 256 << 20), data = scratch.file("data", 1 << 30);
@@ -63,8 +61,6 @@ class SecretTest {
                 }
                 longest = Math.max(longest, Duration.ofNanos(System.nanoTime() - began).toMillis());
                 files.incrementAndGet();
-                // At full speed it would take both CPUs while the test waits for a lease.
-                LockSupport.parkNanos(Boolean.getBoolean("cairn.long") ? 0 : WRITER_PAUSE.toNanos());
             }
             return longest;
         }

@@ -8,13 +8,10 @@ import dev.cairn.it.GatewaysTest.Protocols;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.Collections;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /// Three hosts with systemd follow docs/guides/shared-address.md, and real clients use their address. The long form repeats each fault.
 /// A trial's step has the fault, what the address must do, and the longest pauses in seconds: that of SMB and S3, and of NFS. The tests
@@ -22,11 +19,8 @@ import org.junit.jupiter.api.Timeout;
 @Tag("slow")
 @Tag("split")
 @Tag("cluster")
-// The script and the first build of versitygw have limits of their own, which together exceed the usual one.
-@Timeout(value = 3, unit = TimeUnit.HOURS)
 class SharedAddressTest {
     private static final int REPEATS = GatewaysTest.LONG ? 3 : 1;
-    private static final Duration SCRIPT_MAX = Duration.ofMinutes(20);
 
     @Test
     void the_guide_sets_the_address_up_and_undoes_it() throws IOException {
@@ -93,6 +87,6 @@ class SharedAddressTest {
         DebianTool.assumeThere("iptables", "iptables");
         DebianTool.assumeThere("linux.uml", "user-mode-linux");
         assumeTrue(Files.exists(Path.of("/dev/net/tun")), "the guest's network needs /dev/net/tun");
-        GatewaysTest.run("shared-address.sh", SCRIPT_MAX, protocols, steps);
+        GatewaysTest.run("shared-address.sh", protocols, steps);
     }
 }

@@ -431,9 +431,7 @@ class Writer(threading.Thread):
                     write(f'm{self.slot}/{self.slot}-{self.count}', str(self.count) * 3000)
                     self.longest = max(self.longest, time.monotonic() - began)
                     self.count += 1
-                # Each file moves the directory's lock and commits, which costs the nodes much CPU time.
-                # Every restart takes longer than this pause, so it always meets a write.
-                time.sleep(0.1 if self.count < self.goal else 1)
+                time.sleep(0.1 if self.count < self.goal else 0.5)
         except OSError as failure:
             self.failure = failure
 
