@@ -14,7 +14,7 @@ record Job(String module, String name, List<String> selectors, Part part, List<S
         EXCLUSIVE,
         /// It starts no node, and its result does not depend on timing.
         DETERMINISTIC,
-        /// It keeps a cluster for minutes. Such jobs take turns, because the heartbeats of two clusters leave little CPU time for work.
+        /// It keeps a cluster for minutes. At most two such jobs run at once, because heartbeats leave little CPU time for work.
         CLUSTER,
         ORDINARY
     }

@@ -4,23 +4,26 @@ import dev.cairn.it.runner.Job.Kind;
 import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.ToDoubleFunction;
 
 /// Decides which jobs run side by side. Tests of real nodes wait for leases and timeouts for much of their time, so there is one lane
-/// more than there are CPUs.
-record Lanes(int count) {
-    static Lanes forCpus(int cpus) {
-        return new Lanes(Math.min(cpus + 1, 4));
-    }
+/// more than there are CPUs. Two further lanes open while the running jobs leave CPU time unused.
+///
+/// @param load says how many CPUs a job keeps busy on average
+record Lanes(int cpus, ToDoubleFunction<Job> load) {
+    private static final int CLUSTERS_MAX = 2;
+    private static final int FURTHER_LANES = 2;
 
     /// @param waiting the most urgent job comes first
     /// @return empty when a running job has to end first
     Optional<Job> next(List<Job> waiting, Collection<Job> running) {
-        if (running.size() >= count || waiting.isEmpty()) {
+        int lanes = Math.min(cpus + 1, 4) + (running.stream().mapToDouble(load).sum() < cpus * 0.9 ? FURTHER_LANES : 0);
+        if (running.size() >= lanes || waiting.isEmpty()) {
             return Optional.empty();
         }
         List<Kind> busy = running.stream().map(Job::kind).toList();
         boolean computes = busy.contains(Kind.DETERMINISTIC);
-        Optional<Job> computing = first(waiting, Kind.DETERMINISTIC);
+        Optional<Job> computing = waiting.stream().filter(job -> job.kind() == Kind.DETERMINISTIC).findFirst();
         Optional<Job> urgent = waiting.stream().filter(job -> job.kind() != Kind.DETERMINISTIC).findFirst();
         if (busy.contains(Kind.EXCLUSIVE)) {
             return computing.filter(_ -> !computes);
@@ -29,12 +32,12 @@ record Lanes(int count) {
             // No other test of nodes begins, so the machine empties.
             return busy.size() == (computes ? 1 : 0) ? urgent : computing.filter(_ -> !computes);
         }
-        return waiting.stream().filter(job -> job.kind() == Kind.ORDINARY || (job.kind() != Kind.EXCLUSIVE && !busy.contains(job.kind())))
-                .findFirst().or(() -> computing)
-                .or(() -> first(waiting, Kind.CLUSTER).filter(_ -> busy.stream().filter(Kind.CLUSTER::equals).count() < 2));
-    }
-
-    private static Optional<Job> first(List<Job> jobs, Kind kind) {
-        return jobs.stream().filter(job -> job.kind() == kind).findFirst();
+        long clusters = busy.stream().filter(Kind.CLUSTER::equals).count();
+        return waiting.stream().filter(job -> switch (job.kind()) {
+            case ORDINARY -> true;
+            case CLUSTER -> clusters < CLUSTERS_MAX;
+            case DETERMINISTIC -> !computes;
+            case EXCLUSIVE -> false;
+        }).findFirst().or(() -> computing.filter(_ -> running.size() <= cpus));
     }
 }

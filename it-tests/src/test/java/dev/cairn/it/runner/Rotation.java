@@ -44,7 +44,7 @@ record Rotation(Map<String, Entry> committed, Map<String, Entry> local, Map<Stri
         Collections.shuffle(order, new Random(seed));
         order.sort(Comparator.comparing(this::urgency)
                 .thenComparing(job -> local.containsKey(job.name()) ? local.get(job.name()).runBegan() : Instant.MIN)
-                // Exclusive jobs stay together, because the machine empties for them. Clusters have only one lane, which must not idle.
+                // Exclusive jobs stay together, because the machine empties for them. Clusters have few lanes, which must not idle.
                 .thenComparing(Job::kind));
         return order;
     }
@@ -108,6 +108,12 @@ record Rotation(Map<String, Entry> committed, Map<String, Entry> local, Map<Stri
         return Optional.ofNullable(committed.get(job.name())).filter(last -> last.verdict() == Verdict.PASSED && !job.searches())
                 .map(Entry::took).filter(before -> took.minus(before).compareTo(GROWTH_MIN) >= 0
                         && took.multipliedBy(2).compareTo(before.multipliedBy(3)) >= 0);
+    }
+
+    /// How many CPUs the job has kept busy in its committed run. A job without a CPU time counts as one CPU.
+    double load(Job job) {
+        return Optional.ofNullable(committed.get(job.name())).filter(last -> last.cpu().isPositive() && last.took().isPositive())
+                .map(last -> (double) last.cpu().toSeconds() / last.took().toSeconds()).orElse(1.0);
     }
 
     /// A job that failed in the last run is no longer in the plan. It may have been renamed, and any new job may be it.

@@ -94,15 +94,20 @@ class RotationTest {
             var waiting = new ArrayList<>(realJobs);
             Collections.shuffle(waiting, random);
             var running = new ArrayList<Job>();
+            double load = seed % 2 == 0 ? 1 : 0.2;
+            var lanes = new Lanes(2, _ -> load);
+            int runningMax = 0;
             while (!waiting.isEmpty()) {
-                Lanes.forCpus(2).next(waiting, running).ifPresentOrElse(running::add, () -> running.remove(random.nextInt(running.size())));
+                lanes.next(waiting, running).ifPresentOrElse(running::add, () -> running.remove(random.nextInt(running.size())));
                 waiting.removeAll(running);
                 var kinds = running.stream().map(Job::kind).sorted().toList();
-                assertThat(kinds).hasSizeLessThan(4);
+                runningMax = Math.max(runningMax, kinds.size());
+                assertThat(kinds).filteredOn(Kind.CLUSTER::equals).hasSizeLessThan(3);
                 if (kinds.contains(Kind.EXCLUSIVE)) {
                     assertThat(kinds).isIn(List.of(Kind.EXCLUSIVE), List.of(Kind.EXCLUSIVE, Kind.DETERMINISTIC));
                 }
             }
+            assertThat(runningMax).as("jobs that mostly wait get further lanes").isEqualTo(load < 1 ? 5 : 3);
         }
     }
 

@@ -120,7 +120,7 @@ final class Suite {
 
     /// The jobs for which the budget has no room stay in the list.
     private void runInLanes(List<Job> waiting, List<String> properties, Path logs) throws Exception {
-        var lanes = Lanes.forCpus(Runtime.getRuntime().availableProcessors());
+        var lanes = new Lanes(Runtime.getRuntime().availableProcessors(), rotation::load);
         List<Job> running = new ArrayList<>();
         try (var threads = Executors.newCachedThreadPool()) {
             var ended = new ExecutorCompletionService<Job>(threads);
