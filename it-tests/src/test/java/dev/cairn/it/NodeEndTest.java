@@ -48,16 +48,19 @@ class NodeEndTest {
         run("C=" + ResidentCommands.script() + "\n" + """
                 # The traced thread cannot end before the abort, and keeps the files of the node open.
                 cat >$T/kill.py <<'END'
-                import ctypes, os, signal, sys
+                import ctypes, errno, os, signal, sys
                 node, mount = int(sys.argv[1]), sys.argv[2]
                 thread = min(int(task) for task in os.listdir(f"/proc/{node}/task") if int(task) != node)
                 SEIZE, TRACE_EXIT = 0x4206, 0x40
                 assert ctypes.CDLL(None).ptrace(*map(ctypes.c_long, (SEIZE, thread, 0, TRACE_EXIT))) == 0
                 os.kill(node, signal.SIGKILL)
-                try:
-                    while True: os.statvfs(mount)
-                except OSError:
-                    pass
+                while True:
+                    try:
+                        os.statvfs(mount)
+                    except OSError as error:
+                        print(error, file=sys.stderr)
+                        # Only this error proves the abort. Another one may be that of a single request.
+                        if error.errno == errno.ENOTCONN: break
                 END
                 start() {
                     $C up --state $T/state -o gateway $T/mnt
