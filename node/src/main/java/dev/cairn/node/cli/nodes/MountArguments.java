@@ -40,6 +40,7 @@ final class MountArguments {
 
     private final Environment environment;
     private final Set<String> given = new HashSet<>();
+    private final Set<String> givenWhole = new HashSet<>();
     private final Map<String, Object> values = new HashMap<>();
 
     private MountArguments(List<String> texts, Environment environment) {
@@ -116,6 +117,8 @@ final class MountArguments {
     }
 
     private void add(String option) {
+        // mount(8) takes a repeated option too. Two different values still contradict each other.
+        if (!givenWhole.add(option)) return;
         var parts = option.split("=", 2);
         var name = parts[0];
         if (knownNames().noneMatch(name::equals))

@@ -40,6 +40,12 @@ class MountArgumentsTest {
     }
 
     @Test
+    void a_repeated_option_counts_once() {
+        assertThat(parse("metadev_path=/m,nosuid,gateway,cache=1G,nosuid", "gateway,cache=1G"))
+                .isEqualTo(parse("metadev_path=/m,nosuid,gateway,cache=1G"));
+    }
+
+    @Test
     void options_for_speed_have_their_meaning() {
         var mount = parse("metadev_path=/m,local_locks,parallel_direct_writes,data_prealloc_blocks=7,data_prealloc_contig_only=0").mounts().getFirst();
         assertThat(mount.localLocks()).isTrue();
@@ -89,7 +95,7 @@ class MountArgumentsTest {
         refused("quorum_slot_nr=0", "metadev_path");
         refused("metadev_path=/m,ro,rw", "contradict");
         refused("metadev_path=/m,allow_other,noallow_other", "contradict");
-        refused("metadev_path=/m,quorum_slot_nr=0,quorum_slot_nr=0", "twice");
+        refused("metadev_path=/m,quorum_slot_nr=0,quorum_slot_nr=1", "twice");
         refused("metadev_path=/m,quorum_slot_nr=15", "15");
         refused("metadev_path=/m,quorum_slot_nr=-2", "-2");
         refused("metadev_path=/m,http=here", "http");
