@@ -103,6 +103,22 @@ final class Acl {
         permissions(otherAt, permissions(otherAt) & mode);
     }
 
+    /// The permissions that the mode seems to give some user, although this list does not.
+    int withheld() {
+        int ofGroup = permissions(groupClassAt()), ofOthers = permissions(otherAt), withheld = 0;
+        for (int at = HEADER_BYTES; at < bytes.length; at += ENTRY_BYTES) {
+            // A named user may or may not be in the file's group. A named group's member who is in it also has that group's entry.
+            int seeming = switch (tag(at)) {
+                case USER -> ofGroup | ofOthers;
+                case GROUP_OBJ -> ofGroup;
+                case GROUP -> ofOthers;
+                default -> 0;
+            };
+            withheld |= seeming & ~(permissions(at) & ofGroup);
+        }
+        return withheld;
+    }
+
     /// The check of acl(5), for a user who is not the owner.
     boolean permits(Credentials user, int fileGid, int wanted) {
         boolean inGroup = false;

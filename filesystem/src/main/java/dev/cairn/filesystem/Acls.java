@@ -7,6 +7,7 @@ import dev.cairn.filesystem.values.Creator;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 
@@ -76,6 +77,20 @@ public final class Acls {
         acl.limit(inode.mode);
         inode.mode = acl.applyTo(inode.mode);
         if (!acl.isMode()) Xattrs.put(tx, inode, ACCESS, acl.bytes());
+    }
+
+    /// The permissions that a program which looks only at the mode would give some user, although the inode's ACL does not.
+    public static int withheld(ReadTx tx, Inode inode) {
+        var acl = inode.xattrs == 0 ? null : stored(tx, inode, ACCESS);
+        return acl == null ? 0 : acl.withheld();
+    }
+
+    /// As [#withheld], for the value of an access ACL's xattr.
+    public static int withheldBy(ByteBuffer value) {
+        byte[] bytes = new byte[value.remaining()];
+        value.duplicate().get(bytes);
+        var acl = Acl.parse(bytes);
+        return acl == null ? 0 : acl.withheld();
     }
 
     static Acl stored(ReadTx tx, Inode inode, byte[] name) {

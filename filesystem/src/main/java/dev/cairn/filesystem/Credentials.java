@@ -9,6 +9,7 @@ import org.jspecify.annotations.NullMarked;
 public record Credentials(boolean privileged, int uid, Set<Integer> gids) {
     public static final Credentials ROOT = new Credentials(true, 0, Set.of());
     public static final int READ = 4;
+    public static final int WRITE = 2;
     public static final int SEARCH = 1;
 
     public boolean may(ReadTx tx, Inode inode, int wanted) {

@@ -12,6 +12,9 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.util.Arrays;
+import java.util.HashSet;
+import java.util.List;
 import java.util.SplittableRandom;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
@@ -188,5 +191,24 @@ class AclTest {
             assertThat(get(file, CallsTest.n("user.stays"))).isNotNull();
         }
         Checker.check(volume);
+    }
+
+    /// The owner is left out, for whom the mode and the list are the same.
+    @Test
+    void a_list_withholds_exactly_what_its_mode_seems_to_give_some_user() {
+        var random = new SplittableRandom(1);
+        for (int round = 0; round < 2000; round++) {
+            int[] bits = random.ints(5, 0, 8).toArray();
+            var acl = Acl.parse(acl(1, 7, -1, 2, bits[0], 77, 4, bits[1], -1, 8, bits[2], 88, 16, bits[3], -1, 32, bits[4], -1));
+            int tooMuch = 0;
+            for (int user = 0; user < 8; user++) {
+                boolean isInGroup = (user & 2) != 0;
+                var gids = new HashSet<>(List.of(isInGroup ? 5 : 0, (user & 4) != 0 ? 88 : 0));
+                for (int bit = 1; bit < 8; bit <<= 1) {
+                    if (!acl.permits(new Credentials(false, 76 + (user & 1), gids), 5, bit)) tooMuch |= bit & bits[isInGroup ? 3 : 4];
+                }
+            }
+            assertEquals(tooMuch, acl.withheld(), Arrays.toString(bits));
+        }
     }
 }

@@ -181,6 +181,9 @@ def restart() -> None:
     client.lock(file)
     servers = "systemctl show -P InvocationID cairn-smb@archive cairn-nfs@archive"
     before = sh(servers)
+    # A container has a Samba, and a directory of its own at the same path. It has to outlive the crash of the next step.
+    sh("""cp /bin/sleep /root/smbd; systemd-run -u stranger unshare -m sh -c 'mount -t tmpfs own /archive; cd /archive; exec /root/smbd 1d'
+        until grep -qx smbd /proc/$(systemctl show -P MainPID stranger)/comm; do sleep 0.1; done""")
     written = b''
     with subprocess.Popen(['cairn', 'restart', '/archive']) as command:
         while command.poll() is None:
@@ -214,6 +217,7 @@ def crash() -> None:
     assert os.getxattr('/archive/shared/report', 'user.tags') == b'late'
     assert 'report' in eventually(lambda: smbclient('ls')) and 'report' in eventually(nfs_names)
     assert os.stat('/archive').st_dev != device
+    sh('systemctl is-active stranger; systemctl stop stranger')
     assert [nfs_client().size(handle) for handle in handles] == [len('third\n'), len('second\n')]
 
 

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.linux.Libc;
+import dev.cairn.linux.MountTable;
 import dev.cairn.linux.ProcFiles;
 import dev.cairn.linux.ProcessCalls;
 import dev.cairn.proto.SavedMount;
@@ -8,6 +9,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
@@ -52,6 +54,10 @@ public final class GatewayProcesses {
 
         boolean isSamba() {
             return program.equals("smbd");
+        }
+
+        boolean isGanesha() {
+            return program.equals("ganesha.nfsd");
         }
 
         boolean hasEnded() {
@@ -116,12 +122,18 @@ public final class GatewayProcesses {
     /// Finds idle gateways that a predecessor has not saved: they have files open on the mount, or their units follow the node's unit.
     public void discover() {
         var unit = NODE_UNIT.matcher(ProcFiles.text(PROC.resolve("self/cgroup"))).results().map(found -> "@" + found.group(1)).findFirst();
+        var device = deviceAtMount(PROC.resolve("self"));
         ProcFiles.entries(PROC).map(entry -> entry.getFileName().toString()).filter(name -> name.matches("[0-9]+"))
                 .map(pid -> Caller.of(Integer.parseInt(pid))).filter(Caller::isGateway).filter(gateway -> {
                     Path process = PROC.resolve(Integer.toString(gateway.pid));
-                    return ProcFiles.uses(process, Path.of(mount))
-                            || unit.filter(ProcFiles.text(process.resolve("cgroup"))::contains).isPresent();
+                    // In a container, the same path may be another directory, and the same unit another service.
+                    return device.isPresent() && device.equals(deviceAtMount(process)) && (ProcFiles.uses(process, Path.of(mount))
+                            || unit.filter(ProcFiles.text(process.resolve("cgroup"))::contains).isPresent());
                 }).forEach(this::add);
+    }
+
+    private Optional<String> deviceAtMount(Path process) {
+        return MountTable.parse(ProcFiles.text(process.resolve("mountinfo"))).at(Path.of(mount)).map(MountTable.Entry::device);
     }
 
     private synchronized void add(Caller gateway) {

@@ -66,6 +66,7 @@ final class ListingCall implements Call, DirectorySink {
     /// shared volume: a listing would outlast its names, and each of those would then cost a LOOKUP.
     static void open(Request request) {
         var buffer = request.buffer;
+        NfsRights.checkOpenDirectory(request);
         request.calls.handles.directoryOpened(buffer.unique(), buffer.node());
         boolean searches = buffer.has(OPEN_BYTES) && searchesRoot(buffer, buffer.argU32(OPEN_FLAGS));
         boolean cached = !searches && !request.calls.settings.cache().shared();

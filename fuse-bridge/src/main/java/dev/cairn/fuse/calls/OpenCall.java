@@ -59,6 +59,7 @@ final class OpenCall implements Call {
     private OpenFile attempt(ReadTx tx) {
         request.buffer.clearReply();
         found = Attributes.get(tx, request.buffer.node());
+        NfsRights.checkOpen(request, tx, found, flags);
         // No READ comes for cached pages.
         if (found.xattrs > 0 && request.calls.known.mayHavePages(node)) request.calls.accessTimes.report(request, tx, flags);
         return reply(request, tx, node, found, flags);

@@ -256,6 +256,7 @@ final class PlainCall implements Call {
             }
             case LINK -> {
                 buffer.need(LINK_BYTES);
+                NfsRights.checkChange(request, tx, node);
                 var inode = Namespace.link(tx, buffer.argU64(LINK_OLD_NODE), node, entryName(LINK_BYTES), now);
                 linked = inode.ino;
                 buffer.replyEntryOfOld(inode);
@@ -334,6 +335,9 @@ final class PlainCall implements Call {
     private void setattr(Tx tx) {
         buffer.need(SETATTR_BYTES);
         int valid = buffer.argU32(SETATTR_VALID);
+        // A truncation through a handle has passed the check of its open.
+        if ((valid & (FATTR_SIZE | FATTR_MTIME_NOW)) != 0 && (valid & (FATTR_SIZE | FATTR_FH)) != (FATTR_SIZE | FATTR_FH))
+            NfsRights.checkChange(request, tx, buffer.node());
         // chown(-1, -1) arrives as a change of nothing; it takes suid and sgid away as any chown does.
         boolean emptyChown = (valid & FATTR_ATTRIBUTES) == 0;
         var change = new SetAttr(
