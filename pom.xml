@@ -22,6 +22,7 @@
     <module>quorum-actor</module>
     <module>tier</module>
     <module>trees</module>
+    <module>gateway</module>
     <module>maintenance</module>
     <module>node</module>
     <module>it-tests</module>
@@ -87,6 +88,7 @@
       <dependency><groupId>dev.cairn</groupId><artifactId>quorum-actor</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>tier</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>trees</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>dev.cairn</groupId><artifactId>gateway</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>maintenance</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>node</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>${protobuf.version}</version></dependency>

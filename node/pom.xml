@@ -16,6 +16,7 @@
     <dependency><groupId>dev.cairn</groupId><artifactId>fuse-bridge</artifactId></dependency>
     <dependency><groupId>dev.cairn</groupId><artifactId>tier</artifactId></dependency>
     <dependency><groupId>dev.cairn</groupId><artifactId>trees</artifactId></dependency>
+    <dependency><groupId>dev.cairn</groupId><artifactId>gateway</artifactId></dependency>
     <dependency><groupId>dev.cairn</groupId><artifactId>maintenance</artifactId></dependency>
     <dependency>
       <groupId>dev.cairn</groupId><artifactId>quorum-actor</artifactId>

@@ -40,6 +40,7 @@ class ModuleMapTest {
                 .layer("text").definedBy("dev.cairn.text..")
                 .layer("tier").definedBy("dev.cairn.tier..")
                 .layer("trees").definedBy("dev.cairn.trees..")
+                .layer("gateway").definedBy("dev.cairn.gateway..")
                 .layer("maintenance").definedBy("dev.cairn.maintenance..")
                 .layer("node").definedBy("dev.cairn.node..")
                 .whereLayer("node").mayNotBeAccessedByAnyLayer()
@@ -55,8 +56,17 @@ class ModuleMapTest {
                 .whereLayer("tier").mayOnlyAccessLayers("proto", "linux", "block", "transaction", "filesystem", "fuse", "text")
                 .whereLayer("trees").mayOnlyAccessLayers("proto", "linux", "transaction", "filesystem", "fuse", "text", "tier")
                 .whereLayer("trees").mayOnlyBeAccessedByLayers("node")
+                .whereLayer("gateway").mayOnlyAccessLayers("proto", "linux", "filesystem", "text")
+                .whereLayer("gateway").mayOnlyBeAccessedByLayers("node")
                 .whereLayer("quorum").mayOnlyAccessLayers("proto", "block", "link", "allocator", "replication", "transaction")
                 .check(classes);
+    }
+
+    @Test
+    void the_rules_of_gateways_have_no_clock_thread_or_io() {
+        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.gateway").should().dependOnClassesThat()
+                .haveNameMatching("dev\\.cairn\\.(gateway\\.host|linux|util)\\..*|java\\.(lang\\.(System|Thread|Process.*)|nio\\.file\\.Files"
+                        + "|time\\.(Instant|Clock)|net\\..*Socket.*)").check(classes);
     }
 
     @Test

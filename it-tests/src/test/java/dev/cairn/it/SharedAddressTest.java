@@ -21,36 +21,33 @@ import org.junit.jupiter.api.Test;
 @Tag("cluster")
 class SharedAddressTest {
     private static final int REPEATS = GatewaysTest.LONG ? 3 : 1;
+    private static final String RIGHTS = "nobody_gets_more_than_on_the_mount " + Long.getLong("cairn.seed", 1);
 
     @Test
     void the_guide_sets_the_address_up_and_undoes_it() throws IOException {
         run(WITH_S3, Stream.of("refusals_change_nothing", "enable_all", "enter_once", "all_hosts_serve", "secrets_stay_hidden",
-                "ping_pong", "mistakes_reach_no_server", "upload_spans follow a Maintenance", "a_failing_server_moves_the_address",
-                "removals_hold_everywhere", "disable_all"));
+                "ping_pong", "mistakes_reach_no_server", "upload_spans follow a Maintenance", "hung_servers_are_replaced", "disable_all"));
     }
 
     @Test
-    void a_single_gateway_becomes_three() throws IOException {
-        run(WITHOUT_S3, Stream.of("start_single_gateway", "single_gateway_is_taken_over"));
+    void no_protocol_gives_more_than_the_mount_and_revocations_are_final() throws IOException {
+        run(WITH_S3, Stream.of("enable_together", "enter_once", RIGHTS, "buckets_stay_private", "a_reload_changes_what_runs",
+                "revocations_are_final"));
     }
 
-    @Test
-    @Tag("exclusive")
-    void the_service_outlasts_maintenance_and_a_dead_holder() throws IOException {
-        trials("is_moved moves 10 40", "all_restart stays 60 60", "loses_power moves 30 60", "loses_node moves 30 60");
-    }
-
+    /// It has one trial for each row of the guide's table, except for `cairn restart`, which the upgrades have.
     @Test
     @Tag("exclusive")
-    void the_service_outlasts_a_silent_holder_another_machine_and_a_blackout() throws IOException {
-        trials("loses_cable_briefly moves 30 60", "stalls moves 30 60", "other_loses_power stays 30 30", "blackout returns 180 180");
-    }
-
-    @Test
-    @Tag("exclusive")
-    void the_address_moves_on_a_full_volume_and_during_a_rebuild() throws IOException {
-        run(WITHOUT_S3, Stream.of("enable_all", "enter_once", "fill_volume", "start_writers empty", "trial loses_power moves 30 60",
-                "stop_writers", "begin_rebuild", "start_writers", "trial loses_cable moves 30 60", "rebuild_runs"));
+    void the_service_outlasts_each_kind_of_fault() throws IOException {
+        var further = !GatewaysTest.LONG ? Stream.<String>empty()
+                : Stream.of("all_restart stays 60 60", "loses_power moves 30 60", "loses_cable moves 30 60");
+        var trials = Stream.concat(Stream.of("is_moved moves 10 40", "loses_node moves 30 60", "stalls moves 30 60",
+                "other_loses_power stays 30 30", "blackout returns 180 180"), further);
+        run(WITHOUT_S3, Stream.of(Stream.of("enable_together", "enter_once", "start_writers"),
+                trials.flatMap(trial -> Collections.nCopies(REPEATS, "upload_spans trial " + trial).stream()),
+                Stream.of("stop_writers", "fill_volume", "start_writers empty", "trial loses_power moves 30 60", "stop_writers",
+                        "begin_rebuild", "start_writers", "trial loses_cable_briefly moves 30 60", "rebuild_runs"))
+                                .flatMap(steps -> steps));
     }
 
     @Test
@@ -59,7 +56,8 @@ class SharedAddressTest {
         DebianTool.assumeInstalled("mmdebstrap", "mmdebstrap");
         DebianTool.assumeInstalled("asciidoctor", "asciidoctor");
         runFromStart(WITHOUT_S3, Stream.of("use_debian_13", "make_cluster -o gateway", "start_single_gateway",
-                "single_gateway_is_taken_over", "share_snapshots", "start_writers", "upload_spans trial loses_power moves 30 60"));
+                "single_gateway_is_taken_over", "share_snapshots", "start_writers", "upload_spans trial loses_power moves 30 60",
+                "stop_writers", RIGHTS));
     }
 
     /// One client is upgraded before the cluster, and the other one after it.
@@ -71,9 +69,12 @@ class SharedAddressTest {
                 "upgrade b /archive", "upgrade c /archive", "upgrade b /client", "upgrade_is_complete"));
     }
 
-    private static void trials(String... trials) throws IOException {
-        run(WITHOUT_S3, Stream.concat(Stream.of("enable_all", "enter_once", "start_writers"),
-                Stream.of(trials).flatMap(trial -> Collections.nCopies(REPEATS, "upload_spans trial " + trial).stream())));
+    @Test
+    @Tag("exclusive")
+    void the_gateways_of_version_0_9_are_upgraded_in_turn_under_their_clients() throws IOException {
+        runFromStart(WITH_S3, Stream.of("use_release %s %s".formatted(Release.V0_9.commit, Release.V0_9.launcher().getParent()),
+                "make_cluster -o gateway", "enable_all", "enter_once", "start_writers", "upgrade_gateway c", "both_versions_change_secrets",
+                "upgrade_gateway a", "upgrade_gateway b", "gateways_have_kept_everything"));
     }
 
     private static void run(Protocols protocols, Stream<String> steps) throws IOException {

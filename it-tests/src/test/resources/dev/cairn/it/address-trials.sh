@@ -26,15 +26,22 @@ start_writer() {    # PROTOCOL COMMAND...
     writers+=($!)
 }
 
-start_writers() {    # [empty]
-    local tap=tap$SECONDS python="/usr/bin/python3 -Bu ${here@Q}/address_clients.py"
-    writers=() run=${1-}$EPOCHSECONDS
+# Sets $guest to the command of a machine that mounts the exports at /run/nfs, and then runs the script.
+nfs_guest() {    # SCRIPT
+    local tap=tap$SECONDS
     in_network sh -c "ip tuntap add $tap mode tap; ip link set $tap master switch up"
-    start_writer nfs env SECONDS_MAX=43200 KERNEL_ARGUMENTS="eth0=tuntap,$tap,02:00:00:00:00:08" bash "$here/old-kernel.sh" bash -ec "
+    guest=(env SECONDS_MAX=43200 KERNEL_ARGUMENTS="eth0=tuntap,$tap,02:00:00:00:00:08" bash "$here/old-kernel.sh" bash -ec "
         mkdir /run/lib /run/nfs; ln -s /usr/lib/uml/modules /run/lib/; modprobe -d /run nfsv4
         ip address add 10.78.0.8/24 dev eth0; ip link set eth0 up
         mount -i -t nfs4 -o vers=4.2,addr=$ADDRESS,clientaddr=10.78.0.8 $ADDRESS:/ /run/nfs
-        setpriv --reuid $(on a 'id -u alice') $python write_nfs $run || dmesg | tail"
+        $1")
+}
+
+start_writers() {    # [empty]
+    local python="/usr/bin/python3 -Bu ${here@Q}/address_clients.py"
+    writers=() run=${1-}$EPOCHSECONDS
+    nfs_guest "setpriv --reuid $(on a 'id -u alice') $python write_nfs $run || dmesg | tail"
+    start_writer nfs "${guest[@]}"
     start_writer smb bash -c "$python write_smb $run"
     [ -z "$versitygw" ] || start_writer s3 bash -c "$python write_s3 $run"
     await_writers

@@ -23,17 +23,17 @@ def contents(number):
     return b'' if any(word.startswith('empty') for word in sys.argv) else b'%7d\n' % number * 1000
 
 
-def smb(host=ADDRESS, share='shared'):
+def smb(host=ADDRESS, share='shared', user='alice'):
     from samba import credentials
     from samba.samba3 import libsmb_samba_internal, param
     socket.create_connection((host, 445), 1).close()
     settings = param.get_context()
     settings.load('/dev/null')
-    user = credentials.Credentials()
-    user.guess(settings)
-    user.parse_string('alice%secret')
-    user.set_kerberos_state(credentials.DONT_USE_KERBEROS)
-    link = libsmb_samba_internal.Conn(host, share, settings, user)
+    login = credentials.Credentials()
+    login.guess(settings)
+    login.parse_string(user + '%secret')
+    login.set_kerberos_state(credentials.DONT_USE_KERBEROS)
+    link = libsmb_samba_internal.Conn(host, share, settings, login)
     link.settimeout(TIMEOUT_SECONDS * 1000)
     return link
 
@@ -132,6 +132,26 @@ def smb_snapshots():
     link = smb(share='snapshots')
     assert link.loadfile('first\\shared\\letter') == b'letter\n'
     refused('Access Denied', link.loadfile, 'first\\.cairn\\gateway\\settings.json')
+
+
+def outlive_session(user, signals):
+    link = smb(user=user)
+    link.savefile('before', b'')
+    Path(signals + '.open').touch()
+    while not Path(signals + '.ended').exists():
+        time.sleep(0.2)
+    from samba import NTSTATUSError
+    try:
+        link.savefile('after', b'')
+    except NTSTATUSError:
+        return
+    raise AssertionError(f'the session of {user} still writes')
+
+
+def put_private():
+    client = s3()
+    client.create_bucket(Bucket='private')
+    client.put_object(Bucket='private', Key='passport', Body=b'private')
 
 
 def begin_upload(bucket):

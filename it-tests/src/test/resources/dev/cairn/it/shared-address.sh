@@ -9,7 +9,7 @@ W=$2 SHARED=("$1" "$("$1/cairn" java-home)")
 ADDRESS=10.78.0.100 protocols=(smb nfs ${versitygw:+s3})
 export S3_KEY='' AWS_EC2_METADATA_DISABLED=true
 installer=install_packages
-for part in hosts address-trials debian-13 gateway-upgrade; do
+for part in hosts address-trials debian-13 gateway-rights gateway-upgrade; do
     # shellcheck source=/dev/null
     . "$here/$part.sh"
 done
@@ -17,7 +17,7 @@ trap 'echo "failed in line $LINENO: $BASH_COMMAND"; tail -n 40 "$W"/?/var/log/un
 
 in_network() { nsenter -t "$switch" -n "$@"; }
 client() { in_network timeout 200 /usr/bin/python3 -B "$here/address_clients.py" "$@"; }
-smb() { in_network smbclient -s /dev/null -U alice%secret "//$1/shared" -c "$2"; }
+smb() { in_network smbclient -s /dev/null -U "${3-alice%secret}" "//$1/shared" -c "$2"; }    # ADDRESS COMMANDS [USER%PASSWORD]
 status_has() { on "$1" "cairn status ${3-} /archive >/root/status || true; grep -E ${2@Q} /root/status"; }
 # Each look starts a JVM.
 status_has_or_rest() { status_has "$@" || { sleep 2; false; }; }
@@ -99,6 +99,14 @@ enable_all() {
     follow c Enable
 }
 
+# The guide's order takes longer.
+enable_together() {
+    follow a Enable
+    follow b Enable &
+    follow c Enable
+    wait $!
+}
+
 enter_once() {
     follow b Users
     follow c Exports
@@ -131,10 +139,12 @@ secrets_stay_hidden() {
 
 mistakes_reach_no_server() {
     local mistake file
-    for mistake in 'smb.conf valid user = x' 'smb.conf path = /archive/shraed' 'ganesha.conf {' ${versitygw:+'s3.env VGW_PORT=7070'}; do
+    for mistake in 'smb.conf valid user = x' 'smb.conf path = /archive/shraed' 'ganesha.conf {' \
+        ${versitygw:+'s3.env VGW_READONLY=true'}; do
         file=${mistake%% *}
         on b "echo '${mistake#* }' >>/archive/.cairn/gateway/$file"
         refused "correct /archive/.cairn/gateway/$file" on b 'cairn gateway reload /archive'
+        grep -E "(line |:)$(on b "wc -l </archive/.cairn/gateway/$file")\b" "$W/said"
         on b "sed -i '\$d' /archive/.cairn/gateway/$file"
     done
     on a 'cp /etc/ctdb/ctdb.conf{.before-cairn,}'
@@ -145,24 +155,6 @@ mistakes_reach_no_server() {
     on c 'cairn gateway user add carol /archive'
     on a "cairn gateway enable --nfs $ADDRESS /archive" | grep 'for smb, nfs'
     [ "$(holders)" = a ]
-}
-
-a_failing_server_moves_the_address() {
-    local victim
-    victim=$(holders)
-    on "$victim" 'mount --bind /bin/false /usr/bin/ganesha.nfsd; systemctl stop cairn-gateway-nfs'
-    await is_held_besides "$victim"
-    status_has c 'gateway-failing: .*ganesha.nfsd does not start'
-    on "$victim" 'umount /usr/bin/ganesha.nfsd; cairn gateway reload /archive'
-    await_health
-}
-
-removals_hold_everywhere() {
-    on c 'cairn gateway user remove alice /archive'
-    refused LOGON_FAILURE smb $ADDRESS ls
-    [ -n "$versitygw" ] || return 0
-    on c 'cairn gateway key remove scanner /archive'
-    refused InvalidAccessKeyId client list_buckets $ADDRESS
 }
 
 disable_all() {

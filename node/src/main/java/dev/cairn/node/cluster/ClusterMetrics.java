@@ -1,5 +1,6 @@
 package dev.cairn.node.cluster;
 
+import dev.cairn.gateway.GatewayState;
 import dev.cairn.node.cluster.RowStates.MountState;
 import dev.cairn.node.cluster.RowStates.SlotState;
 import dev.cairn.proto.AgentReport;
@@ -68,9 +69,9 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
         for (var gateway : shared.getGatewaysList()) {
             var labels = Labels.of("address", shared.getAddress(), "node", gateway.getNode());
             gauges.add("cairn_address_holder", "1 for the gateway that has the shared address", labels,
-                    gateway.getState().equals(SharedAddressView.HOLDER));
+                    gateway.getState().equals(GatewayState.HOLDER));
             gauges.add("cairn_address_standby", "1 for a gateway that could take the shared address", labels,
-                    gateway.getState().equals(SharedAddressView.STANDBY));
+                    gateway.getState().equals(GatewayState.STANDBY));
         }
     }
 

@@ -1,5 +1,10 @@
 package dev.cairn.node.cluster;
 
+import static dev.cairn.gateway.GatewayState.DOWN;
+import static dev.cairn.gateway.GatewayState.HOLDER;
+import static dev.cairn.gateway.GatewayState.STANDBY;
+import static dev.cairn.gateway.GatewayState.UNREADY;
+
 import dev.cairn.node.status.Condition;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SharedAddress;
@@ -14,10 +19,6 @@ import org.jspecify.annotations.NullMarked;
 /// Joins what the gateways say about their shared address. Each has CTDB's view of all machines, so a node that restarts is not missed.
 @NullMarked
 public final class SharedAddressView {
-    public static final String HOLDER = "holder";
-    public static final String STANDBY = "standby";
-    public static final String UNREADY = "unready";
-    public static final String DOWN = "down";
     private static final List<String> BEST_FIRST = List.of(HOLDER, STANDBY, UNREADY, DOWN);
 
     private SharedAddressView() {}
@@ -35,10 +36,19 @@ public final class SharedAddressView {
         }
         for (var row : best.get().getGatewaysBuilderList()) {
             current.stream().filter(node -> node.getNode().equals(row.getNode())).flatMap(node -> ownRow(node).stream())
-                    .forEach(own -> row.setGeneration(own.getGeneration()));
+                    .forEach(own -> {
+                        var state = row.getState();
+                        row.clear().mergeFrom(own).setState(state);
+                    });
         }
         nodesIn(best.get(), HOLDER).forEach(best.get()::setHolder);
         return best.map(SharedAddress.Builder::build);
+    }
+
+    /// Whether another node says that its own gateway is the holder or a standby.
+    public static boolean anyServesBesides(String self, List<NodeSummary> nodes) {
+        return nodes.stream().filter(node -> NodeSummaries.isCurrent(node) && !node.getNode().equals(self))
+                .flatMap(node -> ownRow(node).stream()).anyMatch(row -> List.of(HOLDER, STANDBY).contains(row.getState()));
     }
 
     private static Optional<SharedAddress.Gateway> ownRow(NodeSummary node) {

@@ -4,9 +4,13 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.feed.Listing;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.fuse.mount.MountFlag;
+import dev.cairn.gateway.HostFiles;
+import dev.cairn.gateway.host.GatewayDirectory;
+import dev.cairn.gateway.host.GatewayFiles;
 import dev.cairn.node.cluster.SharedAddressView;
 import dev.cairn.node.config.ThisUser;
 import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Subject;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.GatewayLease;
 import dev.cairn.proto.GatewayView;
@@ -38,6 +42,7 @@ public final class GatewayWatch implements AutoCloseable {
     private static final Duration RESTART_WITHIN = Duration.ofSeconds(90);
     /// systemd starts the supervisor after the node.
     private static final Duration SUPERVISOR_WITHIN = Duration.ofSeconds(30);
+    private static final String SHARED_NAME = HostFiles.SHARED.getFileName().toString();
     private static final int ENTRIES_MAX = 1024;
 
     private final LocalVolume volume;
@@ -59,7 +64,7 @@ public final class GatewayWatch implements AutoCloseable {
     /// The volume's shared address, which is known this way even if all gateways are dead.
     public static Optional<String> addressIn(Items committed) {
         return Listing.find(committed, Inode.ROOT_INO, Namespace.TIERS_HOME.getBytes(StandardCharsets.UTF_8))
-                .flatMap(home -> Listing.find(committed, home, GatewayDirectory.NAME.getBytes(StandardCharsets.UTF_8))).stream()
+                .flatMap(home -> Listing.find(committed, home, SHARED_NAME.getBytes(StandardCharsets.UTF_8))).stream()
                 .flatMap(dir -> Listing.first(committed, dir, ENTRIES_MAX).stream())
                 .map(name -> new String(name.bytes(), StandardCharsets.UTF_8))
                 .filter(name -> name.matches(GatewayDirectory.ADDRESS_PREFIX + "[\\d.]+"))
@@ -83,29 +88,35 @@ public final class GatewayWatch implements AutoCloseable {
         } else {
             renew(mount.get().status());
         }
-        var said = GatewayFiles.read(GatewayFiles.VIEW, GatewayView.newBuilder())
+        var said = GatewayFiles.read(HostFiles.VIEW, GatewayView.newBuilder())
                 .filter(last -> now - last.getAtNanos() < VIEW_CURRENT.toNanos());
         supervisedNanos = said.isPresent() || mount.isEmpty() ? now : supervisedNanos;
         var next = said.orElseGet(GatewayView::newBuilder);
         next.getSharedBuilder().setAddress(setup.get().getAddress());
         if (isUnfit) {
-            next.setTrouble("it needs a writable mount at %s with the option gateway".formatted(setup.get().getDir()));
+            next.clearTrouble().clearFaults().addFaultsBuilder().addSubjects("mount")
+                    .setText("it needs a writable mount at %s with the option gateway".formatted(setup.get().getDir()));
         } else if (now - supervisedNanos > SUPERVISOR_WITHIN.toNanos()) {
-            next.setTrouble("its service does not run; run 'systemctl start %s' there".formatted(GatewayUnits.SUPERVISOR));
+            next.addFaultsBuilder().addSubjects("service")
+                    .setText("its service does not run; run 'systemctl start %s' there".formatted(HostFiles.SUPERVISOR_UNIT));
+        } else if (next.getFaultsCount() == 0 && !next.getTrouble().isEmpty()) {
+            // The supervisor is of version 0.9.
+            next.addFaultsBuilder().setText(next.getTrouble());
         }
         view = Optional.of(next.build());
     }
 
     private synchronized void renew(MountStatus mount) throws IOException {
         if (!lease.getRestarting() && mount.serving()) {
-            GatewayFiles.write(GatewayFiles.LEASE, lease.setRid(mount.rid()).setEndNanos(mount.leaseEndNanos()));
+            GatewayFiles.write(HostFiles.LEASE, lease.setRid(mount.rid()).setEndNanos(mount.leaseEndNanos())
+                    .setOtherServes(SharedAddressView.anyServesBesides(volume.summaries.nodeId(), volume.summaries.all())));
         }
     }
 
     /// A successor that has not mounted yet leaves the lease of the restart alone.
     private synchronized void endLease() throws IOException {
         if (!lease.getRestarting() && (lease.getEndNanos() != 0 || volume.mounted().isPresent())) {
-            GatewayFiles.write(GatewayFiles.LEASE, lease.clearEndNanos());
+            GatewayFiles.write(HostFiles.LEASE, lease.clearEndNanos());
         }
     }
 
@@ -114,7 +125,7 @@ public final class GatewayWatch implements AutoCloseable {
         try {
             if (view.isPresent() && lease.getEndNanos() != 0) {
                 volume.mounted().ifPresent(mount -> lease.setRid(mount.status().rid()));
-                GatewayFiles.write(GatewayFiles.LEASE, lease.setRestarting(true).setEndNanos(System.nanoTime() + RESTART_WITHIN.toNanos()));
+                GatewayFiles.write(HostFiles.LEASE, lease.setRestarting(true).setEndNanos(System.nanoTime() + RESTART_WITHIN.toNanos()));
             }
         } catch (IOException e) {
             LOG.warn("the shared address may move during the restart: {}", Reason.of(e));
@@ -127,11 +138,12 @@ public final class GatewayWatch implements AutoCloseable {
 
     /// Only the slots judge the address, and only while they reach a quorum.
     public List<Condition> conditions() {
-        var own = view.map(GatewayView::getTrouble).filter(trouble -> !trouble.isEmpty())
-                .map(trouble -> new Condition(Condition.Name.GATEWAY_FAILING, "this machine's gateway has a fault: " + trouble));
+        var own = view.stream().flatMap(last -> last.getFaultsList().stream())
+                .map(fault -> new Condition(Condition.Name.GATEWAY_FAILING, "this machine's gateway has a fault: " + fault.getText())
+                        .about(fault.getSubjectsList().stream().map(Subject.Kind.GATEWAY::named).toList()));
         var shared = volume.server().slots().filter(_ -> volume.server().waitsFor().isEmpty())
                 .flatMap(_ -> SharedAddressView.of(volume.summaries.all())).flatMap(SharedAddressView::condition);
-        return Stream.concat(own.stream(), shared.stream()).toList();
+        return Stream.concat(own, shared.stream()).toList();
     }
 
     @Override

@@ -1,5 +1,6 @@
 package dev.cairn.node.notify;
 
+import dev.cairn.gateway.GatewayState;
 import dev.cairn.node.cluster.SharedAddressView;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.node.status.OlderReports;
@@ -143,7 +144,7 @@ final class EventRules {
     /// During a move the summaries differ in age, so only what all running gateways say counts.
     private void observeAddress(List<NodeSummary> current) {
         var holders = current.stream().map(NodeSummary::getSharedAddress)
-                .flatMap(view -> SharedAddressView.nodesIn(view, SharedAddressView.HOLDER).stream()).distinct().toList();
+                .flatMap(view -> SharedAddressView.nodesIn(view, GatewayState.HOLDER).stream()).distinct().toList();
         SharedAddressView.of(current).filter(_ -> holders.size() == 1).ifPresent(shared -> {
             var subject = "address " + shared.getAddress();
             var before = state(subject);

@@ -35,6 +35,8 @@ public record Subject(Kind kind, String name, String node, Cause cause) {
         BIND,
         /// By its time.
         CRASH,
+        /// A part of the reporting machine's gateway, such as a server or a file.
+        GATEWAY,
         SLOT, NODE, TIER, SETTING, MIRROR, QUOTA, TASK, INODE, SPACE, SNAPSHOT;
 
         public Subject named(Object name) {

@@ -1,6 +1,8 @@
 package dev.cairn.node.systemd;
 
+import dev.cairn.gateway.HostFiles;
 import dev.cairn.linux.MountTable;
+import dev.cairn.linux.Systemctl;
 import dev.cairn.node.config.NodeConfig;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
@@ -94,7 +96,7 @@ public record BootUnit(StateDirectory state, String name) {
         var words = dir.toString().replaceAll("[^A-Za-z0-9_]+", "-");
         var name = "cairn" + words.substring(0, Math.min(words.length(), NAME_CHARS_MAX));
         var unit = of(state).orElse(new BootUnit(state, name));
-        for (int nr = 2; Files.exists(unit.file()) && !unit.isWritten(); nr++) {
+        for (int nr = 2; (Files.exists(unit.file()) || HostFiles.needsUnit(unit.name + ".service")) && !unit.isWritten(); nr++) {
             unit = new BootUnit(state, name + "-" + nr);
         }
         return unit;

@@ -1,6 +1,7 @@
 package dev.cairn.node.systemd;
 
 import dev.cairn.linux.ProcFiles;
+import dev.cairn.linux.Systemctl;
 import dev.cairn.util.Poll;
 import java.io.IOException;
 import java.nio.file.Path;

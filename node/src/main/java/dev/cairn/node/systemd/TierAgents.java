@@ -1,5 +1,6 @@
 package dev.cairn.node.systemd;
 
+import dev.cairn.linux.Systemctl;
 import dev.cairn.node.cluster.CommittedTiers;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.volume.LocalVolume;

@@ -1,8 +1,8 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.NameService;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.cli.NameService;
 import dev.cairn.node.cli.Size;
 import dev.cairn.proto.Limits;
 import dev.cairn.proto.SetLimits;

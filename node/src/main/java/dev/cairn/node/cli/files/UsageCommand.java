@@ -1,7 +1,7 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.cli.NameService;
+import dev.cairn.linux.NameService;
 import dev.cairn.proto.SumTree;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;

@@ -1,17 +1,20 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.gateway.CredentialId;
+import dev.cairn.gateway.DesiredState;
+import dev.cairn.gateway.GatewayState;
+import dev.cairn.gateway.host.Ctdb;
+import dev.cairn.gateway.host.GatewayFiles;
+import dev.cairn.gateway.host.GatewayHost;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.cluster.SharedAddressView;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;
-import dev.cairn.node.gateway.Ctdb;
-import dev.cairn.node.gateway.GatewayDirectory;
-import dev.cairn.node.gateway.GatewayFiles;
-import dev.cairn.node.gateway.S3Keys;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.proto.ClusterReport;
+import dev.cairn.proto.GatewaySettings;
 import dev.cairn.proto.GatewaySetup;
 import dev.cairn.proto.SharedAddress;
 import dev.cairn.util.Poll;
@@ -21,7 +24,9 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /// What the actions of `cairn gateway` share.
@@ -30,7 +35,9 @@ abstract class GatewayAction extends VolumeCommand {
     private static final Duration WITHIN = Duration.ofMinutes(3);
     private static final Duration ASK_AGAIN = Duration.ofSeconds(1);
     /// A fault from before the command needs a moment to leave the summaries.
-    private static final Duration FAULT_HOLDS = Duration.ofSeconds(20);
+    private static final Duration FAULT_HOLDS = Duration.ofSeconds(5);
+    /// A gateway with a fault may never follow.
+    private static final Duration FAULTY_WITHIN = Duration.ofSeconds(40);
 
     abstract Path givenDir();
 
@@ -70,8 +77,12 @@ abstract class GatewayAction extends VolumeCommand {
         return NodeClient.mountedAt(environment(), dir());
     }
 
-    final GatewayDirectory directory() {
-        return new GatewayDirectory(dir());
+    final GatewayHost host() {
+        return new GatewayHost(dir());
+    }
+
+    final GatewaySettings settings() throws IOException {
+        return host().readDesired().settings();
     }
 
     final Optional<GatewaySetup> setup() throws IOException {
@@ -80,7 +91,7 @@ abstract class GatewayAction extends VolumeCommand {
 
     final void requireRunningGateway() throws IOException {
         if (setup().isEmpty() || !Ctdb.hasJoined()) {
-            throw new CommandFailure(GatewayDirectory.isInUse(directory().read())
+            throw new CommandFailure(DesiredState.isInUse(settings())
                     ? "no gateway runs on this machine; run the command on the holder or a standby, which 'cairn status DIR' names"
                     : "the volume has no shared address; see 'cairn gateway enable --help'");
         }
@@ -88,10 +99,11 @@ abstract class GatewayAction extends VolumeCommand {
 
     /// Waits until the goal is reached, and all running gateways serve with the present settings and keys.
     final SharedAddress awaitGateways(Predicate<SharedAddress> goal) throws IOException {
-        var settings = directory().read();
-        long generation = settings.getGeneration() + S3Keys.of(settings).generation();
+        var desired = host().readDesired();
+        var keys = desired.secretKinds().stream().filter(CredentialId.Kind.KEY::equals).collect(Collectors.toSet());
+        long generation = desired.settings().getGeneration() + host().readStore(keys).keyGeneration();
         return awaitAddress(goal.and(shared -> shared.getGatewaysList().stream()
-                .allMatch(row -> row.getState().equals(SharedAddressView.DOWN) || row.getGeneration() >= generation)));
+                .allMatch(row -> GatewayState.hasFollowed(row, generation, desired.credentialChanges()))));
     }
 
     final SharedAddress awaitGateways() throws IOException {
@@ -103,8 +115,8 @@ abstract class GatewayAction extends VolumeCommand {
         var node = node();
         long beganNanos = System.nanoTime();
         Predicate<ClusterReport> isDone = report -> goal.test(report.getSharedAddress());
-        var cluster = await("the gateways", () -> node.status().report().getCluster(),
-                report -> faults(report).isEmpty() ? isDone.test(report) : System.nanoTime() - beganNanos > FAULT_HOLDS.toNanos());
+        var cluster = await("the gateways", () -> node.status().report().getCluster(), report -> faults(report).isEmpty()
+                ? isDone.test(report) : System.nanoTime() - beganNanos > (isDone.test(report) ? FAULT_HOLDS : FAULTY_WITHIN).toNanos());
         faults(cluster).forEach(progress()::warn);
         if (!isDone.test(cluster)) {
             throw new CommandFailure("the change is made, but not every gateway has followed yet; 'cairn status DIR' shows their state");
@@ -134,6 +146,11 @@ abstract class GatewayAction extends VolumeCommand {
         Path givenDir() {
             return dir;
         }
+    }
+
+    static final class JsonOption {
+        @Option(names = "--json", description = "Print JSON.")
+        boolean isSet;
     }
 
     abstract static class Named extends GatewayAction {

@@ -1,16 +1,19 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.gateway.DesiredState;
+import dev.cairn.gateway.GatewayProtocol;
+import dev.cairn.gateway.GatewayState;
+import dev.cairn.gateway.HostFiles;
+import dev.cairn.gateway.host.ConfigTrial;
+import dev.cairn.gateway.host.Ctdb;
+import dev.cairn.gateway.host.GatewayEnrolment;
+import dev.cairn.gateway.host.GatewayFiles;
+import dev.cairn.gateway.host.GatewaySupervisor;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cluster.SharedAddressView;
 import dev.cairn.node.config.NodeConfig;
-import dev.cairn.node.gateway.ConfigTrial;
-import dev.cairn.node.gateway.Ctdb;
-import dev.cairn.node.gateway.GatewayEnrolment;
-import dev.cairn.node.gateway.GatewayFiles;
-import dev.cairn.node.gateway.GatewayProtocol;
-import dev.cairn.node.gateway.GatewaySupervisor;
-import dev.cairn.node.gateway.GatewayUnits;
+import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.node.systemd.ServiceManager;
 import dev.cairn.proto.GatewaySettings;
 import dev.cairn.proto.GatewaySettingsOrBuilder;
@@ -86,7 +89,9 @@ final class GatewayCommand extends Cairn.Group {
             if (!hasGatewayOption() && runCommand("restart", "-o", "gateway", dir().toString()) != Cairn.OK) {
                 throw new CommandFailure("the mount lacks the option gateway; set it, and repeat the command");
             }
-            enrolment.start(environment().variables());
+            var launcher = System.getProperty("cairn.launcher");
+            enrolment.start(nodeUnit -> new HostFiles.Launcher(launcher, BootUnit.argument(launcher),
+                    BootUnit.programVariables(environment().variables()), nodeUnit));
             if (!await("CTDB", enrolment::hasJoined, joined -> joined)) {
                 throw new CommandFailure("CTDB has not come up, and 'cairn status DIR' says why; repeat the command, "
                         + "or undo it with 'cairn gateway disable DIR'");
@@ -94,7 +99,7 @@ final class GatewayCommand extends Cairn.Group {
             enrolment.enterSecrets();
             var self = report.getCluster().getNode();
             show(awaitGateways(shared -> shared.getHolder().equals(self)
-                    || (!shared.getHolder().isEmpty() && SharedAddressView.nodesIn(shared, SharedAddressView.STANDBY).contains(self))));
+                    || (!shared.getHolder().isEmpty() && SharedAddressView.nodesIn(shared, GatewayState.STANDBY).contains(self))));
         }
     }
 
@@ -106,7 +111,7 @@ final class GatewayCommand extends Cairn.Group {
 
         @Override
         void actWithoutVolume(CommandFailure why) throws IOException {
-            var _ = GatewayEnrolment.undo(setup().filter(_ -> other == null).orElseThrow(() -> why), false);
+            var _ = host().operations().uninstall(setup().filter(_ -> other == null).orElseThrow(() -> why), false);
             throw new CommandFailure("this machine is no gateway any more, but the volume still lists it; repeat the command later, or run "
                     + "'cairn gateway disable --node NODE DIR' on another machine. The cause: " + why.getMessage(), why);
         }
@@ -115,21 +120,20 @@ final class GatewayCommand extends Cairn.Group {
         void act() throws IOException {
             var cluster = node().status().report().getCluster();
             var self = cluster.getNode();
-            var present = directory().read();
+            var present = settings();
             var gone = other == null ? self : present.getMachines(numberOf(present, other)).getNode();
             if (!gone.equals(self)) {
                 if (cluster.getSharedAddress().getGatewaysList().stream()
-                        .anyMatch(row -> row.getNode().equals(gone) && !row.getState().equals(SharedAddressView.DOWN))) {
+                        .anyMatch(row -> row.getNode().equals(gone) && !row.getState().equals(GatewayState.DOWN))) {
                     throw new CommandFailure(gone + " still runs; run 'cairn gateway disable DIR' there");
                 }
-                directory().update(settings -> settings.getMachinesBuilder(numberOf(settings, gone)).setEnabled(false));
+                host().operations().change(settings -> DesiredState.disable(settings, gone));
                 print("%s is no gateway any more.", gone);
                 return;
             }
             try {
                 if (present.getMachinesCount() > 0) {
-                    directory().update(settings -> settings.getMachinesBuilderList().stream()
-                            .filter(machine -> machine.getNode().equals(self)).forEach(machine -> machine.setEnabled(false)));
+                    host().operations().change(settings -> DesiredState.disable(settings, self));
                 }
             } catch (IOException e) {
                 actWithoutVolume(new CommandFailure(Reason.of(e), e));
@@ -139,9 +143,9 @@ final class GatewayCommand extends Cairn.Group {
                 print("This machine is no gateway of %s.", dir());
                 return;
             }
-            var remaining = directory().read().getMachinesList().stream().filter(GatewaySettings.Machine::getEnabled)
+            var remaining = settings().getMachinesList().stream().filter(GatewaySettings.Machine::getEnabled)
                     .map(GatewaySettings.Machine::getNode).toList();
-            var singles = GatewayEnrolment.undo(setup.get(), Stream.of(SharedAddressView.HOLDER, SharedAddressView.STANDBY)
+            var singles = host().operations().uninstall(setup.get(), Stream.of(GatewayState.HOLDER, GatewayState.STANDBY)
                     .flatMap(state -> SharedAddressView.nodesIn(cluster.getSharedAddress(), state).stream()).anyMatch(remaining::contains));
             boolean wasLast = remaining.isEmpty();
             print("%s %s now.", wasLast ? "No machine serves" : "Only the other gateways serve", setup.get().getAddress());
@@ -164,11 +168,11 @@ final class GatewayCommand extends Cairn.Group {
             requireRunningGateway();
             var cluster = node().status().report().getCluster();
             var shared = cluster.getSharedAddress();
-            var standbys = SharedAddressView.nodesIn(shared, SharedAddressView.STANDBY);
+            var standbys = SharedAddressView.nodesIn(shared, GatewayState.STANDBY);
             var name = Optional.ofNullable(to).or(() -> Stream.concat(Stream.of(shared.getHolder()), standbys.stream())
                             .filter(node -> !node.isEmpty() && !node.equals(cluster.getNode())).findFirst())
                     .orElseThrow(() -> new CommandFailure("no machine could take the address; 'cairn status DIR' says why"));
-            var settings = directory().read();
+            var settings = settings();
             int number = numberOf(settings, name);
             var target = settings.getMachines(number).getNode();
             if (!target.equals(shared.getHolder())) {
@@ -188,7 +192,8 @@ final class GatewayCommand extends Cairn.Group {
         @Override
         void act() throws IOException {
             requireRunningGateway();
-            ConfigTrial.acceptDrafts(directory());
+            host().operations().recordSecrets();
+            ConfigTrial.acceptDrafts(host()).forEach(progress()::warn);
             show(awaitGateways());
         }
     }
@@ -198,8 +203,8 @@ final class GatewayCommand extends Cairn.Group {
         @Override
         public void run() throws IOException {
             var setup = GatewayFiles.setup().filter(_ -> environment().variables().containsKey("WATCHDOG_USEC")).orElseThrow(() ->
-                    new CommandFailure("only %s runs this; see 'cairn gateway enable --help'".formatted(GatewayUnits.SUPERVISOR)));
-            new GatewaySupervisor(setup).runForEver(new ServiceManager(environment().variables()));
+                    new CommandFailure("only %s runs this; see 'cairn gateway enable --help'".formatted(HostFiles.SUPERVISOR_UNIT)));
+            new GatewaySupervisor(setup).runForEver(new ServiceManager(environment().variables())::ping);
         }
     }
 }

@@ -1,13 +1,15 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.gateway.GatewayOperations;
+import dev.cairn.gateway.GatewayProtocol;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.gateway.GatewayProtocol;
-import dev.cairn.node.gateway.S3Keys;
+import dev.cairn.proto.GatewayKeys;
 import java.io.IOException;
-import java.util.Optional;
+import java.util.TreeSet;
 import org.jspecify.annotations.NullMarked;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 @NullMarked
@@ -16,18 +18,26 @@ import picocli.CommandLine.Option;
             GatewayKeyCommand.Remove.class},
         description = "Adds, prints and removes the S3 keys of all gateways. A change restarts their S3 servers.")
 final class GatewayKeyCommand extends Cairn.Group {
-    private static S3Keys keys(GatewayAction action) throws IOException {
+    private static GatewayOperations operations(GatewayAction action) throws IOException {
         action.requireRunningGateway();
-        var settings = action.directory().read();
-        if (!settings.containsServices(GatewayProtocol.S3.word())) {
+        if (!action.settings().containsServices(GatewayProtocol.S3.word())) {
             throw new CommandFailure("the gateways do not serve S3; see 'cairn gateway enable --help'");
         }
-        return S3Keys.of(settings);
+        return action.host().operations();
     }
 
-    private static String secret(GatewayAction.Named action) throws IOException {
-        return Optional.ofNullable(keys(action).secrets().get(action.name)).orElseThrow(() ->
-                new CommandFailure("there is no key %s; 'cairn gateway key list DIR' lists them".formatted(action.name)));
+    private static void printSecret(GatewayAction.Named action, GatewayAction.JsonOption json) throws IOException {
+        var secret = operations(action).keys().get(action.name);
+        if (secret == null) {
+            throw !action.host().readDesired().keys().contains(action.name) ? GatewayOperations.noKey(action.name) : new IOException(
+                    "no running gateway has the secret of %s; start the others, or run 'cairn gateway key add %1$s DIR'"
+                            .formatted(action.name));
+        }
+        if (json.isSet) {
+            action.json(GatewayKeys.newBuilder().addKeys(GatewayKeys.Key.newBuilder().setName(action.name).setSecret(secret)));
+        } else {
+            action.print("%s", secret);
+        }
     }
 
     @Command(name = "add", description = "Adds a key that can make buckets and use its own, and prints its secret.")
@@ -35,36 +45,47 @@ final class GatewayKeyCommand extends Cairn.Group {
         @Option(names = "--new", description = "Give an existing key a new secret.")
         boolean replaces;
 
+        @Mixin
+        JsonOption json = new JsonOption();
+
         @Override
         void act() throws IOException {
             if (!name.matches("\\w[\\w.-]{2,127}")) {
                 throw usage("a key's name has 3 to 128 letters, digits, dots or dashes");
             }
-            requireRunningGateway();
-            directory().update(_ -> {
-                var keys = keys(this);
-                if (replaces || !keys.secrets().containsKey(name)) {
-                    keys.store(name, S3Keys.newSecret());
-                }
-            });
+            operations(this).addKey(name, replaces);
             var _ = awaitGateways();
-            print("%s", secret(this));
+            printSecret(this, json);
         }
     }
 
     @Command(name = "show", description = "Prints a key's secret. The key admin has all rights.")
     static final class Show extends GatewayAction.Named {
+        @Mixin
+        JsonOption json = new JsonOption();
+
         @Override
         void act() throws IOException {
-            print("%s", secret(this));
+            printSecret(this, json);
         }
     }
 
     @Command(name = "list", description = "Lists the keys' names.")
     static final class ListKeys extends GatewayAction.AtDir {
+        @Mixin
+        JsonOption json = new JsonOption();
+
         @Override
         void act() throws IOException {
-            keys(this).secrets().keySet().forEach(name -> print("%s", name));
+            // A key whose secret is lost still exists.
+            var names = new TreeSet<>(operations(this).keys().keySet());
+            names.addAll(host().readDesired().keys());
+            if (json.isSet) {
+                json(GatewayKeys.newBuilder()
+                        .addAllKeys(names.stream().map(name -> GatewayKeys.Key.newBuilder().setName(name).build()).toList()));
+            } else {
+                names.forEach(name -> print("%s", name));
+            }
         }
     }
 
@@ -72,14 +93,7 @@ final class GatewayKeyCommand extends Cairn.Group {
     static final class Remove extends GatewayAction.Named {
         @Override
         void act() throws IOException {
-            var _ = secret(this);
-            directory().update(settings -> {
-                if (name.equals(S3Keys.rootName(settings))) {
-                    throw new CommandFailure("the S3 server needs this key; 'cairn gateway key add --new %s DIR' replaces its secret"
-                            .formatted(name));
-                }
-                keys(this).store(name, "");
-            });
+            operations(this).removeKey(name);
             var _ = awaitGateways();
         }
     }

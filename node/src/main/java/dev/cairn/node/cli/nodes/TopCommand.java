@@ -1,8 +1,8 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.Libc;
+import dev.cairn.linux.NameService;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.cli.NameService;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.ActivityReport;
