@@ -24,7 +24,7 @@ public sealed interface Action {
 
     record DropAddress() implements Action {}
 
-    /// Deletes this machine's replicas of the databases with secrets. CTDB must not run.
+    /// Deletes this machine's replicas of CTDB's persistent databases. CTDB must not run.
     record DiscardDatabases() implements Action {}
 
     /// @param mode as in `rw-r--r--`

@@ -20,19 +20,21 @@ import org.jspecify.annotations.NullMarked;
 /// @param includes    the texts of the included files
 /// @param closedPaths of NFS exports, or of the files that have them, below a directory that is closed to some users.
 ///                    Ganesha would let those users in
+/// @param lacksAFile  an included file cannot be read, and may have a restriction
 @NullMarked
-public record ConfigReview(List<String> problems, String includes, Set<Path> closedPaths) {
+public record ConfigReview(List<String> problems, String includes, Set<Path> closedPaths, boolean lacksAFile) {
     /// A file that cannot be read is a problem too, because it must not keep a gateway from following a revocation.
     public static ConfigReview of(GatewayProtocol protocol, String text, Host host) {
         var reader = new Reader(protocol, host);
         reader.read(text);
-        return new ConfigReview(reader.problems, reader.includes.toString(), reader.closedPaths);
+        return new ConfigReview(reader.problems, reader.includes.toString(), reader.closedPaths, reader.lacksAFile);
     }
 
     private static final class Reader {
         final List<String> problems = new ArrayList<>();
         final StringBuilder includes = new StringBuilder();
         final Set<Path> closedPaths = new TreeSet<>();
+        boolean lacksAFile;
         private final GatewayProtocol protocol;
         private final Host host;
         /// The lines that have included the present file, the outermost first.
@@ -85,6 +87,7 @@ public record ConfigReview(List<String> problems, String includes, Set<Path> clo
                 read(text);
                 way.removeLast();
             } catch (IOException e) {
+                lacksAFile = true;
                 add(new ConfigSlip(file.line(), Reason.of(e)));
             }
         }

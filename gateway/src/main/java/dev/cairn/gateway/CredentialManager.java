@@ -68,7 +68,7 @@ public final class CredentialManager {
         if (!lost.isEmpty()) {
             var names = lost.stream().limit(NAMES_SHOWN_MAX).map(CredentialId::toString).collect(Collectors.joining(", "));
             faults.add(GatewayFault.advisory("secret", "no running gateway has the latest version of a secret, so logins with it fail. "
-                    + "Start the other gateways, set the secret again, or remove its user or key",
+                    + "Start the other gateways, set the secret again with smbpasswd -a or a new key, or remove its user or key",
                     lost.size() > NAMES_SHOWN_MAX ? "%s and %d more".formatted(names, lost.size() - NAMES_SHOWN_MAX) : names)
                             .forEach(lost));
         }

@@ -104,16 +104,28 @@ public final class GaneshaConfig implements ServerConfig {
         addRepeats(top.named(EXPORT).flatMap(export -> export.named("EXPORT_ID")), item -> Stream.of("Export_Id " + item.value), slips);
         top.withDescendants().skip(1).forEach(item -> {
             addRepeats(item.items.stream().filter(one -> !one.isBlock && !one.name.equals("CLIENTS")), one -> Stream.of(one.name), slips);
-            addRepeats(item.named("CLIENT").flatMap(client -> client.named("CLIENTS")),
-                    clients -> Stream.of(clients.value.split("[\\s,\"']+", -1)).filter(client -> !client.isEmpty()).distinct(), slips);
-            item.named("CLIENT").dropWhile(client -> !client.valueOf("CLIENTS").orElse("").matches("(.*,\\s*)?[*](\\s*,.*)?")).skip(1)
-                    .forEach(client -> slips.add(new ConfigSlip(client.line,
-                            "move it above the block for *, because the first match counts")));
+            addShadowedClients(item, slips);
             if (item.name.equals("BIND_ADDR")) {
                 slips.add(new ConfigSlip(item.line, "remove Bind_Addr, because each server must listen on all addresses"));
             }
         });
         return slips;
+    }
+
+    /// Ganesha takes the first block that matches a client.
+    private static void addShadowedClients(Item export, List<ConfigSlip> slips) {
+        var earlier = new ArrayList<String>();
+        export.named("CLIENT").flatMap(block -> block.named("CLIENTS")).forEach(list -> {
+            var clients = Stream.of(list.value.split("[\\s,\"']+", -1)).filter(client -> !client.isEmpty()).toList();
+            clients.forEach(client -> earlier.stream().filter(wider -> covers(wider, client)).limit(1).forEach(wider -> slips.add(
+                    new ConfigSlip(list.line, "move %s above %s, because only the first match counts".formatted(client, wider)))));
+            earlier.addAll(clients);
+        });
+    }
+
+    private static boolean covers(String wider, String client) {
+        return wider.equals("*") || wider.equals(client)
+                || Ipv4Network.parse(wider).flatMap(network -> Ipv4Network.parse(client).filter(network::contains)).isPresent();
     }
 
     private static void addRepeats(Stream<Item> items, Function<Item, Stream<String>> keys, List<ConfigSlip> slips) {

@@ -4,6 +4,7 @@ import dev.cairn.proto.GatewaySettings;
 import dev.cairn.proto.GatewaySetup;
 import dev.cairn.text.Reason;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Optional;
@@ -14,8 +15,6 @@ import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.NullMarked;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /// What the commands of `cairn gateway` change. Each can be repeated after an interruption, and has changed nothing if it refuses.
 @NullMarked
@@ -24,7 +23,6 @@ public final class GatewayOperations {
         void apply(GatewaySettings.Builder settings) throws IOException;
     }
 
-    private static final Logger LOG = LoggerFactory.getLogger(GatewayOperations.class);
     private static final int SECRET_BYTES = 20;
 
     private final Host host;
@@ -49,7 +47,12 @@ public final class GatewayOperations {
         if (!settings.build().equals(before)) {
             settings.setGeneration(before.getGeneration() + 1);
         }
-        host.apply(new Action.WriteSettings(settings.build()));
+        try {
+            host.apply(new Action.WriteSettings(settings.build()));
+        } catch (IOException e) {
+            throw new IOException(("the gateways keep their former settings, because the volume has not taken the new ones (%s); "
+                    + "removals and changed passwords hold all the same").formatted(Reason.of(e)), e);
+        }
         // A user who returns may have the tombstone of the former one.
         for (var name : new TreeSet<>(settings.getUsersMap().keySet())) {
             if (!before.containsUsers(name) && desired.versions().containsKey(CredentialId.user(name))) {
@@ -162,7 +165,10 @@ public final class GatewayOperations {
     }
 
     /// It needs no free space.
-    public void removeUser(String name) throws IOException {
+    ///
+    /// @return warnings
+    public List<String> removeUser(String name) throws IOException {
+        var warnings = new ArrayList<String>();
         if (name.equals(AccountRules.S3_USER)) {
             throw new IOException("the S3 server runs as %s, so that user stays".formatted(name));
         }
@@ -187,9 +193,10 @@ public final class GatewayOperations {
                     advance(CredentialId.user(name), false);
                 }
             } catch (IOException e) {
-                LOG.warn("{} is removed, but the settings keep the name until their next change: {}", name, Reason.of(e));
+                warnings.add("%s is removed, but gateways of version 0.9 keep the account: %s".formatted(name, Reason.of(e)));
             }
         });
+        return warnings;
     }
 
     // ---- keys

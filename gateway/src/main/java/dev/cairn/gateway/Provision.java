@@ -9,12 +9,13 @@ import org.jspecify.annotations.NullMarked;
 /// What a machine has made of the desired state: its accounts and the servers' files are written.
 ///
 /// @param readNanos         when the machine began to read the volume
-/// @param servers           those that can run here
+/// @param servers           those that this machine has
+/// @param withheld          those that must not run here, because they would lack a part of their configuration
 /// @param hasMissedAChange  this machine's replicas of CTDB's databases may have a revoked secret
 /// @param verification      the last one that the files reflect
 @NullMarked
-public record Provision(DesiredState desired, long readNanos, Map<GatewayProtocol, Server> servers, boolean hasMissedAChange,
-        Optional<CredentialManager.Verification> verification, List<GatewayFault> faults) {
+public record Provision(DesiredState desired, long readNanos, Map<GatewayProtocol, Server> servers, Set<GatewayProtocol> withheld,
+        boolean hasMissedAChange, Optional<CredentialManager.Verification> verification, List<GatewayFault> faults) {
     /// @param config the text of the server's file
     /// @param more   the texts of the other files that the server reads
     public record Server(GatewayProtocol protocol, String config, String more) {

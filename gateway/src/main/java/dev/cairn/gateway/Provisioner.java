@@ -65,8 +65,8 @@ public final class Provisioner {
                 var last = reviews.get(protocol);
                 // Somebody may still be editing an included file.
                 boolean isReloaded = checked.filter(before -> before.settings.getReloads() == settings.getReloads()).isEmpty();
-                reviews.put(protocol, last == null || isReloaded ? review
-                        : new ConfigReview(review.problems(), last.includes(), review.closedPaths()));
+                reviews.put(protocol, last == null || isReloaded || last.lacksAFile() ? review
+                        : new ConfigReview(review.problems(), last.includes(), review.closedPaths(), false));
             }
             faults = faults(desired, protocols, inputs.smbUsers);
             checked = Optional.of(inputs);
@@ -76,7 +76,10 @@ public final class Provisioner {
         for (var protocol : protocols) {
             servers.put(protocol, write(protocol, desired, own));
         }
-        return new Provision(desired, nowNanos, servers, own.missAChangeOf(desired), verification, faults);
+        // Version 0.9 has accepted files whose includes never existed, and their shares have to go on.
+        var withheld = protocols.stream().filter(protocol -> Objects.requireNonNull(reviews.get(protocol)).lacksAFile()
+                && settings.getReloads() > 0).collect(Collectors.toSet());
+        return new Provision(desired, nowNanos, servers, withheld, own.missAChangeOf(desired), verification, faults);
     }
 
     private Provision.Server write(GatewayProtocol protocol, DesiredState desired, LocalSecrets own) throws IOException {
@@ -123,6 +126,10 @@ public final class Provisioner {
                         "two users differ only by case, and so share a login; remove one of them", String.join(", ", spellings))));
         for (var protocol : protocols) {
             var review = Objects.requireNonNull(reviews.get(protocol));
+            if (review.lacksAFile() && settings.getReloads() > 0) {
+                found.add(GatewayFault.impairing("include-" + protocol.word(),
+                        "it does not start %s, because it lacks a file that %s includes".formatted(protocol.program, protocol.fileName)));
+            }
             review.problems().stream().limit(1).forEach(problem -> found.add(GatewayFault.advisory(protocol.fileName,
                     (review.closedPaths().isEmpty() ? "%s has a slip" : "an export of %s is withheld").formatted(protocol.fileName)
                             + "; correct the file, and run 'cairn gateway reload DIR'", problem).forEach(review.problems())));

@@ -39,6 +39,7 @@ public final class Reconciler {
     private final Map<GatewayProtocol, ServerRules> servers = new EnumMap<>(GatewayProtocol.class);
     /// Present while CTDB runs.
     private Optional<FailoverRules> run = Optional.empty();
+    /// False from a discard until CTDB has joined.
     private boolean runHasOwnDatabases;
     private long generation;
     /// The last time at which this machine was not in the cluster, and may therefore have got other databases.
@@ -83,9 +84,11 @@ public final class Reconciler {
         }
         var verification = seen.provision().flatMap(Provision::verification).filter(last -> last.beganNanos() - outsideNanos > 0);
         boolean ready = verification.filter(CredentialManager.Verification::isSafe).isPresent()
-                && seen.provision().orElseThrow().servers().size() == settings.getServicesCount();
+                && seen.provision().orElseThrow().servers().size() == settings.getServicesCount()
+                && seen.provision().orElseThrow().withheld().isEmpty();
         for (var server : servers.entrySet()) {
-            var wanted = seen.provision().map(provision -> provision.servers().get(server.getKey())).filter(_ -> switch (server.getKey()) {
+            var provision = seen.provision().filter(last -> !last.withheld().contains(server.getKey()));
+            var wanted = provision.map(last -> last.servers().get(server.getKey())).filter(_ -> switch (server.getKey()) {
                 case SMB -> verification.filter(CredentialManager.Verification::isSafe).isPresent();
                 case S3 -> verification.isPresent();
                 case NFS -> inCluster && seen.holds();
@@ -100,6 +103,7 @@ public final class Reconciler {
                         verification.map(CredentialManager.Verification::faults).orElse(List.of())).flatMap(List::stream).toList();
         // A move costs every SMB client its open files, which one user's account does not justify.
         boolean isImpaired = (seen.holds() ? ofServers : faults).stream().anyMatch(GatewayFault::impairs)
+                || seen.provision().filter(last -> !last.withheld().isEmpty()).isPresent()
                 || verification.filter(last -> !last.isSafe()).isPresent();
         boolean isReady = ready;
         return new Step(actions, withdrawal, run.filter(rules -> rules.isEligible(seen.holds(), isReady, isImpaired, nowNanos)).isPresent(),
@@ -113,6 +117,7 @@ public final class Reconciler {
         if (!seen.ctdbRuns()) {
             return Optional.of("CTDB has ended");
         }
+        runHasOwnDatabases |= rules.cluster().joined();
         boolean isOutside = !rules.cluster().joined() || !rules.isActive();
         return runHasOwnDatabases && isOutside && mustDiscard(seen) ? Optional.of("its databases may have a revoked secret")
                 : rules.whyWithdraw(seen.lease(), nowNanos);

@@ -1,5 +1,6 @@
 package dev.cairn.gateway;
 
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -19,6 +20,7 @@ public final class SambaConfig implements ServerConfig {
     private static final String GLOBAL = "global";
     private static final Pattern SECTION = Pattern.compile("\\[([^]]+)]\\s*([#;].*)?");
     private static final Pattern VFS_OBJECTS = Pattern.compile("vfsobjects?");
+    private static final Pattern WORD = Pattern.compile("(\"[^\"]*\"|[^\\s,\"])++");
     private static final Map<String, String> SYNONYMS = Map.of("writable", "readonly", "writeable", "readonly", "writeok", "readonly",
             "directory", "path", "allowhosts", "hostsallow", "denyhosts", "hostsdeny", "public", "guestok");
 
@@ -85,9 +87,37 @@ public final class SambaConfig implements ServerConfig {
 
     @Override
     public List<ConfigSlip> slips() {
-        return Stream.concat(slips.stream(), named("bindinterfacesonly").filter(one -> one.value.matches("(?i)yes|true|on|1"))
-                .map(one -> new ConfigSlip(one.line, "remove 'bind interfaces only', because each server must listen on all addresses")))
-                .toList();
+        var all = new ArrayList<>(slips);
+        named("bindinterfacesonly").filter(one -> one.value.matches("(?i)yes|true|on|1")).forEach(one ->
+                all.add(new ConfigSlip(one.line, "remove 'bind interfaces only', because each server must listen on all addresses")));
+        Stream.concat(named("hostsallow"), named("hostsdeny")).forEach(one -> words(one).filter(SambaConfig::isBrokenNetwork)
+                .forEach(word -> all.add(new ConfigSlip(one.line, word + " is no address and no network, so it matches nobody"))));
+        return all;
+    }
+
+    private static Stream<String> words(Setting list) {
+        return WORD.matcher(list.value).results().map(word -> word.group().replace("\"", ""));
+    }
+
+    /// Samba also takes a mask of four numbers, a prefix that ends in a dot, and wildcards without a mask.
+    private static boolean isBrokenNetwork(String word) {
+        return word.matches("[\\d.*]+/.*|[\\d.]*\\d") && Ipv4Network.parse(word).isEmpty()
+                && !word.matches(Ipv4Network.ADDRESS + "/" + Ipv4Network.ADDRESS);
+    }
+
+    /// The names in the lists that take rights away, which this machine does not know. A misspelt one restricts nobody.
+    public List<ConfigSlip> unknownNames(LocalAccounts accounts) throws IOException {
+        var unknown = new ArrayList<ConfigSlip>();
+        for (var list : Stream.concat(named("invalidusers"), named("readlist")).toList()) {
+            for (var word : words(list).filter(one -> !one.contains("%")).toList()) {
+                var name = word.replaceFirst("^[@+&]+", "");
+                var spellings = List.of(name, name.toLowerCase(Locale.ROOT));
+                if ((name.equals(word) ? accounts.users(spellings) : accounts.groups(spellings)).isEmpty()) {
+                    unknown.add(new ConfigSlip(list.line, "this machine does not know " + word + ", so that name restricts nobody"));
+                }
+            }
+        }
+        return unknown;
     }
 
     /// The further slips of an included file, to which Cairn can add nothing.

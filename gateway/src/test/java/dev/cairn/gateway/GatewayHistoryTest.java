@@ -220,6 +220,23 @@ class GatewayHistoryTest {
     }
 
     @Test
+    void a_gateway_that_began_without_databases_discards_those_that_it_has_got_since() {
+        play(1, GatewayOmission.NONE, () -> {
+            addAlice();
+            var late = site.hosts.stream().filter(host -> !site.ctdb.isLeader(host) && !host.holds).findFirst().orElseThrow();
+            stop(late);
+            site.pass(12);
+            setPassword(a);
+            late.isStopped = false;
+            site.pass(20);
+            late.isCtdbCut = true;
+            site.pass(25);
+            setPassword(a);
+            assertThat(late.database(CredentialId.Kind.PASSWORD).live).isEmpty();
+        });
+    }
+
+    @Test
     void a_password_that_a_recovery_has_overwritten_comes_back() {
         prove(GatewayOmission.OWN_COPY_RESTORES, "secrets are lost", () -> {
             divergeThenChange();
@@ -379,6 +396,19 @@ class GatewayHistoryTest {
             assertThat(a.servers.get(GatewayProtocol.SMB)).isSameAs(samba);
             configureSamba("include = " + shares + "\n");
             assertThat(a.servers.get(GatewayProtocol.SMB)).isNotSameAs(samba);
+        });
+    }
+
+    @Test
+    void a_gateway_that_lacks_an_included_file_does_not_serve_without_it() {
+        play(1, GatewayOmission.NONE, () -> {
+            var restriction = Path.of("/etc/only.conf");
+            List.of(b, c).forEach(host -> host.files.put(restriction, "valid users = alice\n"));
+            configureSamba("[shared]\ninclude = " + restriction + "\n");
+            assertThat(a.servers).doesNotContainKey(GatewayProtocol.SMB);
+            assertThat(a.view.getTrouble()).contains("lacks a file that smb.conf includes");
+            site.awaitService(40);
+            a.files.put(restriction, "valid users = alice\n");
         });
     }
 

@@ -2,6 +2,7 @@ package dev.cairn.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -61,6 +62,19 @@ class ServerConfigsTest {
     }
 
     @Test
+    void a_restriction_of_samba_that_matches_nobody_is_named() throws IOException {
+        var config = new SambaConfig("""
+                hosts allow = 10.0.0.0/8, 10.1.0.0/255.255.0.0 192.0.2. 192.0.2.* 127.0.0.1 ::1 fe80::/10 .example.org EXCEPT host1
+                hosts deny = 10.78.0.0/33
+                deny hosts = 10.78.0.*/24 10.78.0.256
+                invalid users = Cairn-S3 @cairn-s3 %U
+                read list = bbo, @"Domain Users"
+                """);
+        assertThat(lines(config.slips())).containsExactly(2, 3, 3);
+        assertThat(lines(config.unknownNames(new GatewaySite(1, GatewayOmission.NONE).hosts.getFirst()))).containsExactly(5, 5);
+    }
+
+    @Test
     void only_the_clients_of_a_changed_or_removed_share_have_to_connect_again() {
         var before = new SambaConfig("[a]\npath = /a\n[b]\npath = /b\n[c]\npath = /c\n");
         var after = new SambaConfig("log level = 2\n[a]\n# The same.\nPath=/a\n[b]\npath = /b\nvalid users = x\n[d]\npath = /d\n");
@@ -96,6 +110,7 @@ class ServerConfigsTest {
                 EXPORT + "Export_Defaults { SecType = krb5p; }", 7, EXPORT + "EXPORT { Export_Id = 1; }", 7,
                 EXPORT.replace("RW; }", "RW; }\nCLIENT { Clients = a, 192.0.2.0/24; Access_Type = RO; }"), 6,
                 EXPORT.replace("CLIENT {", "CLIENT { Clients = *; }\nCLIENT {"), 6,
+                EXPORT.replace("RW; }", "RW; }\nCLIENT { Clients = 192.0.3.9; }\nCLIENT { Clients = 192.0.2.9; }"), 7,
                 EXPORT + "# Bind_Addr\nNFS_CORE_PARAM { Bind_Addr = 192.0.2.1; }", 8)
                 .forEach((text, line) -> assertThat(lines(new GaneshaConfig(text).slips())).as(text).containsExactly(line));
     }

@@ -18,7 +18,7 @@ nobody_gets_more_than_on_the_mount() {    # SEED
     table begin_team_work
     nfs_guest "/usr/bin/$python probe_mount ${listing@Q} /run/nfs; /usr/bin/$python work_by_nfs ${listing@Q}"
     in_network "${guest[@]}" >"$W/nfs" || { tail "$W/nfs"; return 1; }
-    table compare "$W"
+    table compare "$W" "$(on a 'ganesha.nfsd -v' | grep -oP -m 1 'V\K\d+')"
     table end_team_work
 }
 

@@ -132,7 +132,7 @@ def probe_smb(listing):
             probe(user, tree, smb_attempts(smb(share=share, user=user['name']), below), NTSTATUSError)
 
 
-def compare(directory):
+def compare(directory, ganesha_major):
     found = {way: {tuple(line.split()) for line in Path(directory, way).read_text().splitlines() if line.startswith(tuple(TREES))}
              for way in ('mount', 'smb', 'nfs')}
     counts = {way: Counter((tree, name.split('/')[0], right) for tree, _, right, name in rights) for way, rights in found.items()}
@@ -143,6 +143,10 @@ def compare(directory):
         assert found[way] <= found['mount'], f'{way} gives more than the mount: {sorted(found[way] - found["mount"])}'
         assert any(right == 'write' and name.startswith('acls') for _, _, right, name in found[way]), f'{way} refuses everything'
     refused = sorted(right for right in found['mount'] - found['nfs'] if right[3].startswith('modes') or right[3] in HALVES)
+    if int(ganesha_major) > 4:
+        # This Ganesha lists no directory in which it cannot look at every entry.
+        refused = [(tree, user, right, name) for tree, user, right, name in refused
+                   if right != 'list' or (name != 'acls' and (tree, user, 'find', name + '/1') in found['mount'])]
     assert not refused, f'NFS refuses what the modes allow: {refused}'
 
 

@@ -56,6 +56,9 @@ public final class ConfigTrial {
                 }
                 require(host, protocol, config, draft);
                 protocol.read(config).warnings().forEach(slip -> warnings.add(draft + ", " + slip));
+                if (protocol == GatewayProtocol.SMB) {
+                    new SambaConfig(config).unknownNames(host.accounts()).forEach(slip -> warnings.add(draft + ", " + slip));
+                }
                 GatewayFiles.write(draft, config, Action.WriteFile.PRIVATE);
                 settings.putServices(protocol.word(), service.toBuilder().setConfig(config).build());
             }

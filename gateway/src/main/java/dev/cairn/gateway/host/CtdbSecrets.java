@@ -68,9 +68,7 @@ final class CtdbSecrets {
     }
 
     static void discard() throws IOException {
-        for (var file : fileTimes().keySet()) {
-            Files.deleteIfExists(file);
-        }
+        HostTools.run("find", DIRECTORY.toString(), "-name", "*.tdb.*", "-delete");
     }
 
     SecretStore read(Set<CredentialId.Kind> kinds) throws IOException {

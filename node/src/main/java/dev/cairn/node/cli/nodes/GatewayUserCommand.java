@@ -99,7 +99,7 @@ final class GatewayUserCommand extends Cairn.Group {
         @Override
         void act() throws IOException {
             requireRunningGateway();
-            host().operations().removeUser(name);
+            host().operations().removeUser(name).forEach(progress()::warn);
             var _ = awaitGateways();
         }
     }
