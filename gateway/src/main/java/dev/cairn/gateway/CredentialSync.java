@@ -85,7 +85,7 @@ final class CredentialSync {
             }
             // Passwords that keep failing must not take every turn.
             Collections.shuffle(backlog, random);
-            backlog.stream().skip(round == 0 ? BACKLOG_PER_CALL : 0).forEach(changes::remove);
+            changes.keySet().removeAll(backlog.stream().skip(round == 0 ? BACKLOG_PER_CALL : 0).toList());
             if (changes.isEmpty()) {
                 break;
             }
