@@ -65,9 +65,9 @@ final class GatewaySite {
     private final Set<Integer> removedUids = new TreeSet<>();
     private final Set<Integer> endedUids = new TreeSet<>();
     private final List<Revocation> revocations = new ArrayList<>();
+    private final Map<String, Long> rightfulSec = new TreeMap<>();
     private final Deque<String> notes = new ArrayDeque<>();
     private SimulatedHost.Server nfsLockOwner;
-    private long oneHolderSec;
 
     GatewaySite(long seed, GatewayOmission omission) {
         this.omission = omission;
@@ -279,8 +279,13 @@ final class GatewaySite {
 
     private void check() {
         require(hosts.stream().filter(host -> host.serves(GatewayProtocol.NFS)).count() <= 1, "two Ganeshas answer");
-        oneHolderSec = holders().size() <= 1 ? nowSec : oneHolderSec;
-        require(nowSec - oneHolderSec < TWO_HOLDERS_SEC_MAX, "two machines keep the address");
+        for (var host : hosts) {
+            // A further fault can make the other one of two holders the rightful one, so each has its own time.
+            if (!host.holds || holders().size() == 1 || ctdb.isUsableOn(host)) {
+                rightfulSec.put(host.name, nowSec);
+            }
+            require(nowSec - rightfulSec.get(host.name) < TWO_HOLDERS_SEC_MAX, "two machines keep the address");
+        }
         revocations.removeIf(revocation -> {
             if (!revocation.isAcknowledged.getAsBoolean()) {
                 return nowSec > revocation.untilSec;
