@@ -76,10 +76,13 @@ public final class Provisioner {
         for (var protocol : protocols) {
             servers.put(protocol, write(protocol, desired, own));
         }
-        // Version 0.9 has accepted files whose includes never existed, and their shares have to go on.
-        var withheld = protocols.stream().filter(protocol -> Objects.requireNonNull(reviews.get(protocol)).lacksAFile()
-                && settings.getReloads() > 0).collect(Collectors.toSet());
+        var withheld = protocols.stream().filter(protocol -> isWithheld(protocol, settings)).collect(Collectors.toSet());
         return new Provision(desired, nowNanos, servers, withheld, own.missAChangeOf(desired), verification, faults);
+    }
+
+    /// Version 0.9 has accepted files whose includes never existed, so their shares go on until the first reload.
+    private boolean isWithheld(GatewayProtocol protocol, GatewaySettings settings) {
+        return Objects.requireNonNull(reviews.get(protocol)).lacksAFile() && settings.getReloads() > 0;
     }
 
     private Provision.Server write(GatewayProtocol protocol, DesiredState desired, LocalSecrets own) throws IOException {
@@ -123,10 +126,11 @@ public final class Provisioner {
         Stream.concat(settings.getUsersMap().keySet().stream(), smbUsers.stream()).distinct().sorted()
                 .collect(Collectors.groupingBy(CredentialId::password, TreeMap::new, Collectors.toList())).values().stream()
                 .filter(spellings -> spellings.size() > 1).limit(1).forEach(spellings -> found.add(GatewayFault.advisory("spelling",
-                        "two users differ only by case, and so share a login; remove one of them", String.join(", ", spellings))));
+                        "two users differ only by case, and so share a login; remove one, and then give the other a new password",
+                        String.join(", ", spellings))));
         for (var protocol : protocols) {
             var review = Objects.requireNonNull(reviews.get(protocol));
-            if (review.lacksAFile() && settings.getReloads() > 0) {
+            if (isWithheld(protocol, settings)) {
                 found.add(GatewayFault.impairing("include-" + protocol.word(),
                         "it does not start %s, because it lacks a file that %s includes".formatted(protocol.program, protocol.fileName)));
             }
