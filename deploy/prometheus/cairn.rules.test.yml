@@ -111,3 +111,13 @@ tests:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 6m
         exp_samples: [{labels: '{}', value: 1}]
+  - name: a mass change and a loosening of the guard each raise one alert at once
+    interval: 1m
+    input_series:
+      - {series: 'cairn_volume_info{job="cairn",instance="a",volume="one"}', values: 1x7}
+      - {series: 'cairn_condition{job="cairn",instance="a",name="mass-change",severity="warning"}', values: 1x7}
+      - {series: 'cairn_condition{job="cairn",instance="a",name="guard-loosening",severity="warning"}', values: 1x7}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{labels: '{alertname="CairnMassChange"}', value: 1}, {labels: '{alertname="CairnGuardLoosening"}', value: 1}]

@@ -13,7 +13,7 @@ groups:
       # Several nodes report what concerns the whole volume. Those series lose their instance, so that their alerts fire once.
       # A node that reaches no quorum has a problem of its own, as long as the server answers another node.
       - record: cairn:condition
-        expr: max without (instance) (cairn:instance_condition{name=~"slot-(down|out|recovering|behind)|slots-cut|server-trouble|journal-unprotected|device-out|too-few-copies|conversion-stalled|reserve-missing|rebuild-room-low|copies-unreachable|data-unreadable|repair-stalled|bad-blocks|scrub-overdue|nearly-full|node-silent|address-.*|(meta)?data-low|limit-exceeded|snapshot-missed|restore-interrupted|numbers-low|copy-damaged|no-agent|tier-.*|mirror-.*|verify-overdue|history-expiry|locks-expiring"} or (cairn:instance_condition{name="slots-missing"} unless on (job, volume) cairn_server_answers * on (job, instance) group_left (volume) cairn:volume == 1)) or ignoring (instance) cairn:instance_condition
+        expr: max without (instance) (cairn:instance_condition{name=~"slot-(down|out|recovering|behind)|slots-cut|server-trouble|journal-unprotected|device-out|too-few-copies|conversion-stalled|reserve-missing|rebuild-room-low|copies-unreachable|data-unreadable|repair-stalled|bad-blocks|scrub-overdue|nearly-full|node-silent|address-.*|(meta)?data-low|limit-exceeded|snapshot-missed|mass-change|guard-.*|restore-interrupted|numbers-low|copy-damaged|no-agent|tier-.*|mirror-.*|verify-overdue|history-expiry|locks-expiring"} or (cairn:instance_condition{name="slots-missing"} unless on (job, volume) cairn_server_answers * on (job, instance) group_left (volume) cairn:volume == 1)) or ignoring (instance) cairn:instance_condition
 
       # A node that has no server reports a total of 0.
       - record: cairn:blocks
@@ -49,7 +49,7 @@ groups:
 
       # Every warning that has no alert of its own below, so also those of later versions.
       - alert: CairnWarning
-        expr: cairn:condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|node-crashed|write-back-failed|tier-trouble|tier-behind|mirror-behind|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
+        expr: cairn:condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|node-crashed|write-back-failed|mass-change|guard-loosening|tier-trouble|tier-behind|mirror-behind|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -219,6 +219,20 @@ groups:
         annotations:
           summary: "Stores through a mapping were lost on {{ $labels.instance }}"
           action: "`cairn status` and the node's log name the files and the cause. Remove the cause, then check or restore the files."
+
+      - alert: CairnMassChange
+        expr: cairn:condition{name="mass-change"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "One user has overwritten or deleted many old files in volume {{ $labels.volume }}"
+          action: "`cairn status` names the user, and the command that brings the files back. See docs/guides/ransomware.md."
+
+      - alert: CairnGuardLoosening
+        expr: cairn:condition{name="guard-loosening"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "Somebody has asked to delete guarded snapshots of volume {{ $labels.volume }}, or to weaken their guard"
+          action: "`cairn status` lists the requests. Unless you want them, run `cairn snapshot guard --cancel DIR` before they are due."
 
       - alert: CairnDeviceFailing
         expr: increase(cairn_device_failures_total[10m]) > 0

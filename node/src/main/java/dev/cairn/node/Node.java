@@ -396,6 +396,7 @@ final class Node implements ManagedNode, AutoCloseable {
         Optional.ofNullable(cluster).flatMap(ClusterWatch::scrubOverdue).ifPresent(conditions::add);
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copiesOverdue).ifPresent(conditions::add);
         Optional.ofNullable(cluster).map(ClusterWatch::tierConditions).ifPresent(conditions::addAll);
+        Optional.ofNullable(cluster).flatMap(ClusterWatch::ignoredGuard).ifPresent(conditions::add);
         Optional.ofNullable(cluster).map(watch -> watch.trends.conditions(report, conditions)).ifPresent(conditions::addAll);
         Worker.all().stream().filter(worker -> worker.state() == Worker.State.FAILED).forEach(worker -> conditions.add(new Condition(
                 Condition.Name.TASK_FAILED, Redaction.withDetails("the task " + worker.name() + " keeps failing", worker.failure().orElseThrow()))

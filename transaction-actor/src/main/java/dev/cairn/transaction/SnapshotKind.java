@@ -114,6 +114,10 @@ public enum SnapshotKind {
         return "pulled-" + mirror + "-" + nr + (isPartial ? "-partial" : "");
     }
 
+    public static boolean isPartialPull(SnapshotInfoOrBuilder snapshot) {
+        return PULLED.includes(snapshot) && snapshot.getName().endsWith("-partial");
+    }
+
     public static String beforeResyncName(String mirror, int nr) {
         return "before-resync-" + mirror + "-" + nr;
     }
@@ -144,8 +148,10 @@ public enum SnapshotKind {
         var withinTurn = Math.max(nowSeconds, snapshot.getRetainedUntil()) <= turnEndSeconds ? OptionalLong.of(turnEndSeconds)
                 : OptionalLong.empty();
         return switch (of(snapshot)) {
-            case SCHEDULED -> OptionalLong.of(SnapshotPeriod.of(snapshot).map(period -> period.endSeconds(snapshot, all, nowSeconds))
-                    .orElse(nowSeconds));
+            case SCHEDULED -> SnapshotPeriod.of(snapshot).map(period -> period.isPaused(all.getSchedule(), all.getGuard().getDays())
+                    ? OptionalLong.empty()
+                    : OptionalLong.of(Math.max(period.endSeconds(snapshot, all, nowSeconds), nowSeconds + snapshot.getGuardedSeconds())))
+                    .orElse(OptionalLong.of(nowSeconds));
             case RESTORE_POINT, EXPIRING_UNDO -> OptionalLong.of(snapshot.getCreatedSeconds() + AGE_MAX.toSeconds());
             case MIRROR_BASE -> withinTurn;
             case PULLED -> snapshot.getMirrorEnded() ? OptionalLong.empty() : withinTurn;

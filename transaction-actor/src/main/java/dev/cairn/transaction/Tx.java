@@ -1,6 +1,7 @@
 package dev.cairn.transaction;
 
 import dev.cairn.block.Extent;
+import dev.cairn.proto.OldFileRule;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.items.Key;
@@ -82,6 +83,11 @@ public interface Tx extends ReadTx {
 
     /// Whether not even root may shorten a retention.
     boolean compliance();
+
+    /// Which files count for the alarm about mass changes. No file is old by the default instance.
+    default OldFileRule oldFileRule() {
+        return OldFileRule.getDefaultInstance();
+    }
 
     /// What the server answers. One question in an operation.
     ServerReply ask(ServerRequest.Builder question);

@@ -118,9 +118,10 @@ public interface AdminClient {
         return all.build();
     }
 
+    /// A change for which the guard makes the caller wait is no failure here: see [SnapshotsChanged#getDeferredList].
     default SnapshotsChanged changeSnapshots(ChangeSnapshots.Builder change) throws IOException {
         var changed = ask(AdminRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
-        if (!changed.getRefused().isEmpty()) {
+        if (!changed.getRefused().isEmpty() && changed.getDeferredCount() == 0) {
             throw new IOException(changed.getRefused());
         }
         return changed;

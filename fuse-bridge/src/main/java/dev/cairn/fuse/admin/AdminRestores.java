@@ -59,7 +59,11 @@ final class AdminRestores {
 
     static void getSnapshots(AdminCall call, AdminReply.Builder reply) {
         var list = call.request.calls.client.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest().clearDescribeBlocks());
-        reply.setSnapshots(list.toBuilder().clearSnapshots()
+        var shown = list.toBuilder();
+        if (list.hasGuard() && !call.isOperator()) {
+            shown.getGuardBuilder().getAlarmsBuilderList().forEach(alarm -> alarm.getChangedBuilder().clearPath());
+        }
+        reply.setSnapshots(shown.clearSnapshots()
                 .addAllSnapshots(list.getSnapshotsList().stream().map(snapshot -> asSeenByCaller(call, snapshot)).toList()));
     }
 

@@ -9,6 +9,7 @@ import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.filesystem.prefetch.Prefetcher;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.activity.ActivityReporter;
+import dev.cairn.fuse.activity.OldFileReporter;
 import dev.cairn.fuse.cache.Coherence;
 import dev.cairn.fuse.cache.FileHandles;
 import dev.cairn.fuse.cache.Growth;
@@ -95,6 +96,7 @@ public final class Calls implements RequestHandler {
     public final KernelCache kernelCache;
     final FuseMetrics metrics;
     public final ActivityReporter activity;
+    final OldFileReporter oldFiles;
     public final KnownInodes known;
     public final FileHandles handles;
     final Listings listings = new Listings(Libc.pageBytes());
@@ -174,6 +176,7 @@ public final class Calls implements RequestHandler {
         failedWriteBacks = new FailedWriteBacks(settings.mount(), client);
         backgroundLimit = new BackgroundLimit(settings.mount(), connectionFiles);
         reclaimer = new Reclaimer(client, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
+        oldFiles = new OldFileReporter(client, reclaimer::inBackground);
         recallFiles = new RecallFiles(client, reclaimer);
         lentStandIns = new LentStandIns(client, reclaimer);
         losses = new Losses(settings.mount(), handles, lockOwners, registry);
@@ -301,6 +304,7 @@ public final class Calls implements RequestHandler {
     public boolean end(boolean answered, Duration timeout) throws InterruptedException {
         prefetcher.close();
         readReports.send();
+        oldFiles.reportNow();
         for (long ino : known.drainUnlinked()) reclaimer.delete(ino);
         if (answered) recallFiles.deleteAll();
         lentStandIns.deleteAll();

@@ -27,6 +27,7 @@ import dev.cairn.filesystem.names.GuardedRemoval;
 import dev.cairn.fuse.cache.FileHandles.OpenFile;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.Tx;
 
 /// Serves OPEN, FLUSH and RELEASE. It decides for OPEN, CREATE and TMPFILE whether a file may be opened, and how the kernel caches it.
 ///
@@ -84,6 +85,7 @@ final class OpenCall implements Call {
         if (request.isInSnapshot() && (flags & FMODE_EXEC) != 0 && givesPrivileges(tx, inode)) throw Errno.EACCES.failure();
         boolean retained = !request.isInSnapshot() && Retention.holds(tx, inode);
         if (writes && retained) throw Errno.EPERM.failure();
+        if (writes && tx instanceof Tx live) request.watchIfOld(live, inode);
         int openedAs = directIo(calls, inode, flags);
         // A mapping that is older than the retention may have changed cached pages. The kernel drops them when it opens the file.
         if (!retained || !calls.handles.mayBeMappedForWriting(node)) openedAs |= FOPEN_KEEP_CACHE;

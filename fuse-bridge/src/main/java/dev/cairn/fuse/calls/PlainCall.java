@@ -92,6 +92,8 @@ final class PlainCall implements Call {
         else if (kind.hold() == Hold.READ) request.read(kind, this::look, _ -> done());
         else if (guard != null) guard.withoutWritersElsewhere(kind, this::runToEnd);
         else runToEnd();
+        if (unlinked != null && guard == null) request.countIfOld(unlinked.ino, 0);
+        if (kind == OperationKind.TRUNCATE) request.countIfOld(buffer.node(), buffer.argU64(SETATTR_SIZE));
         if (absent && former != null) lookUpAgainIfRevalidation();
         if (awaitsMove) former.awaitEnd();
         if (kind == OperationKind.GETATTR && !request.isInSnapshot() && calls.coherence.names.isSuspect(buffer.node()))
@@ -355,6 +357,10 @@ final class PlainCall implements Call {
             tx.lockInode(buffer.node(), LockMode.WRITE);
             if (Attributes.get(tx, buffer.node()).size > truncatedSizeMax) throw Errno.EBUSY.failure();
         }
+        if (change.size() != null && tx.oldFileRule().getSeq() != 0) {
+            tx.lockInode(buffer.node(), LockMode.WRITE);
+            request.watchIfOld(tx, Attributes.get(tx, buffer.node()));
+        }
         outcome = Attributes.set(tx, buffer.node(), change, now);
         if (outcome == Outcome.AGAIN) return;
         var inode = Attributes.get(tx, buffer.node());
@@ -379,7 +385,7 @@ final class PlainCall implements Call {
         exchanges = (flags & Flags.RENAME_EXCHANGE) != 0;
         long fromDir = buffer.node(), toDir = buffer.argU64(RENAME_NEW_DIR);
         var replaced = Namespace.rename(tx, fromDir, from, toDir, to, flags, new Creator(buffer.uid(), buffer.gid(), 0, acls), now);
-        if (replaced != null) lost(replaced);
+        if (replaced != null) lost(tx, replaced);
         if (calls.settings.cache().shared() && (StickyBit.isSet(tx, fromDir) || toDir != fromDir && StickyBit.isSet(tx, toDir))) {
             var target = exchanges ? Namespace.lookup(tx, fromDir, from) : replaced;
             requireJudged(StickyBit.ifProtected(buffer, tx, fromDir, Namespace.lookup(tx, toDir, to)),
@@ -403,7 +409,7 @@ final class PlainCall implements Call {
     }
 
     private void removed(Tx tx, Inode inode) {
-        lost(inode);
+        lost(tx, inode);
         if (calls.settings.cache().shared()) requireJudged(StickyBit.ifProtected(buffer, tx, buffer.node(), inode), 0);
     }
 
@@ -414,8 +420,11 @@ final class PlainCall implements Call {
         if (!calls.stickyBit.wasSentBack(doubtful)) throw Errno.ESTALE.failure();
     }
 
-    private void lost(Inode inode) {
-        if (inode.nlink == 0) unlinked = inode;
+    private void lost(Tx tx, Inode inode) {
+        if (inode.nlink != 0) return;
+        unlinked = inode;
+        // A restore saves what it removes.
+        if (guard == null) request.watchIfOld(tx, inode);
     }
 
     // ---- what becomes of it

@@ -13,6 +13,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.isOneWay;
 import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.MountEndedException;
+import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.prefetch.Prefetcher;
@@ -499,6 +500,15 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
 
     String name() {
         return FuseProtocol.name(buffer.opcode());
+    }
+
+    /// Within an attempt that may lead to the file's loss: see [dev.cairn.fuse.activity.OldFileCounter].
+    void watchIfOld(Tx tx, Inode file) {
+        calls.oldFiles.counter.watch(tx.oldFileRule(), file, buffer.pid(), buffer.uid());
+    }
+
+    void countIfOld(long ino, long changedOffset) {
+        calls.oldFiles.counter.changed(ino, changedOffset, isWriteBack() ? 0 : buffer.pid(), buffer.uid());
     }
 
     /// Whether it writes pages that a mapping has changed.

@@ -51,6 +51,7 @@ final class Writing implements WriteCaller {
     void write() {
         // A ring has no other thread, and hands over only what may wait for minutes.
         if (calls.dataIsRemote || calls.settings.transport() != Transport.IO_URING) request.mayWaitForDevice();
+        if (mode != Mode.AT_END) request.countIfOld(ino, offset);
         while (written < bytes) {
             try {
                 if (!step(this::plan)) return;

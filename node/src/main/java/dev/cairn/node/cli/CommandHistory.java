@@ -31,7 +31,9 @@ public final class CommandHistory {
     /// Each with the arguments of which one makes it a change. Without any, it always is one.
     static final Map<String, List<String>> CHANGES = Stream.of("snapshot create", "snapshot delete", "snapshot restore",
                     "snapshot hold", "snapshot release",
-                    "snapshot schedule: --hourly --daily --monthly", "changes: --forget", "quota: set change remove", "project",
+                    "snapshot guard", "snapshot alarm: --dismiss --limit",
+                    "snapshot schedule: --hourly --daily --monthly --pause --resume",
+                    "changes: --forget", "quota: set change remove", "project",
                     "tier add", "tier remove", "tier forget", "tier key change", "tier confirm", "tier settings: --apply",
                     "mirror pull: --resync", "mirror promote", "mirror forget",
                     "gateway enable", "gateway disable", "gateway move", "gateway reload", "gateway user add", "gateway user remove",

@@ -35,7 +35,8 @@ public final class ClusterConditions {
     /// These concern the volume too, but only some nodes report them, such as the one that has the server.
     private static final Set<Name> ABOUT_VOLUME = EnumSet.of(Name.DATA_LOW, Name.METADATA_LOW, Name.LIMIT_EXCEEDED, Name.SNAPSHOT_MISSED,
             Name.NUMBERS_LOW, Name.SCRUB_OVERDUE, Name.JOURNAL_UNPROTECTED, Name.NEARLY_FULL, Name.NODE_SILENT,
-            Name.ADDRESS_NO_HOLDER, Name.ADDRESS_NO_STANDBY, Name.RESTORE_INTERRUPTED);
+            Name.ADDRESS_NO_HOLDER, Name.ADDRESS_NO_STANDBY, Name.RESTORE_INTERRUPTED, Name.MASS_CHANGE, Name.GUARD_LOOSENING,
+            Name.GUARD_IGNORED);
     /// Only the node that has found the damage reports these, but the files give EIO on every machine.
     private static final Set<Name> ABOUT_DAMAGE = EnumSet.of(Name.DATA_DAMAGED, Name.METADATA_DAMAGED, Name.DAMAGE_UNLISTED);
     /// By then another node has taken over the findings of a silent one, unless the volume misses that node's disks.

@@ -16,6 +16,7 @@ import io.prometheus.metrics.model.snapshots.GaugeSnapshot;
 import io.prometheus.metrics.model.snapshots.GaugeSnapshot.GaugeDataPointSnapshot;
 import io.prometheus.metrics.model.snapshots.Labels;
 import io.prometheus.metrics.model.snapshots.MetricSnapshots;
+import java.time.Duration;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -157,6 +158,14 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
             gauges.add("cairn_snapshots", "Snapshots of the volume", Labels.EMPTY, report.getSnapshots().getCount());
             gauges.add("cairn_last_snapshot_timestamp_seconds", "When the newest snapshot was made; 0: there is none", Labels.EMPTY,
                     (double) report.getSnapshots().getNewest().getCreatedSeconds());
+            var guard = report.getSnapshots().getGuard();
+            gauges.add("cairn_snapshot_guard_seconds", "The period of the snapshots' guard; 0: it is off", Labels.EMPTY,
+                    (double) Duration.ofDays(guard.getDays()).toSeconds());
+            gauges.add("cairn_guarded_snapshots", "Snapshots that no command can delete at once", Labels.EMPTY,
+                    guard.getGuardedSnapshots());
+            gauges.add("cairn_guard_loosenings", "Requests that wait for the guard's period", Labels.EMPTY, guard.getLooseningCount());
+            gauges.add("cairn_mass_change_files", "Old files that the users with an alarm have overwritten or deleted", Labels.EMPTY,
+                    (double) guard.getAlarmsList().stream().mapToLong(alarm -> alarm.getChanged().getFiles()).sum());
         }
         for (var tier : report.getTiersList()) {
             var labels = Labels.of("tier", tier.getName());

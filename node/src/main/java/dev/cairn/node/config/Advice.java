@@ -29,7 +29,7 @@ public record Advice(String program, Map<String, String> values) {
 
     private static final Pattern COMMAND = Pattern.compile("'cairn( (?:[^'\\\\$]++|\\\\.|\\$'[^']*+')*+)'");
     /// A quoted value has a backslash before each space and equals sign, so a part of it is never taken for a word.
-    private static final Pattern WORD = Pattern.compile("(?<=[^\\\\][ =])(DIR|STATE|META|DATA)(?=[ ,]|$)");
+    private static final Pattern WORD = Pattern.compile("(?<=[^\\\\][ =])(DIR|STATE|META|DATA)(?=[ ,/]|$)");
 
     public Advice {
         values = Map.copyOf(values);

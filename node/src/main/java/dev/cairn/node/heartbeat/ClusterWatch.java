@@ -11,6 +11,7 @@ import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.GuardConditions;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.ClusterCopies;
@@ -284,6 +285,10 @@ public final class ClusterWatch implements AutoCloseable {
 
     public List<Condition> tierConditions() {
         return volume.mounted().isEmpty() || !knowsTiers() ? List.of() : tiers.conditions(server.map(Heard::seen));
+    }
+
+    public Optional<Condition> ignoredGuard() {
+        return server.map(Heard::seen).flatMap(GuardConditions::ofOlderServer);
     }
 
     private boolean mayBeCluster() {

@@ -7,6 +7,8 @@ import dev.cairn.node.cluster.SlotConditions;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.GuardConditions;
+import dev.cairn.node.status.GuardLines;
 import dev.cairn.node.status.ReturningText;
 import dev.cairn.node.status.Subject;
 import dev.cairn.node.volume.LocalMount;
@@ -168,11 +170,14 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         }
         if (!server.scheduleTrouble().isEmpty()) found.add(new Condition(Name.SNAPSHOT_MISSED, server.scheduleTrouble()));
         server.heldByRestores().forEach(snapshot -> ofRestores(snapshot).ifPresent(found::add));
+        found.addAll(GuardConditions.of(server.guard()));
         found.addAll(ofNumbers(server.space()));
         if (server.dataLow()) {
             // The share of this node's own mount will not return, and the line `data` of `status` does not count it as held.
             var returning = ReturningText.clauses(space().orElse(server.space()));
             found.add(new Condition(Name.DATA_LOW, "the data device is full" + heldBySnapshots(server.space().getData())
+                    + (server.guard().getReturningCount() == 0 ? ""
+                            : "; guarded snapshots cannot be deleted, and expiring ones return " + GuardLines.returning(server.guard()))
                     + returning.stream().map("; "::concat).collect(Collectors.joining())
                     + (server.dataComes() ? waitForTier(server.space()) : "")));
         }

@@ -1,5 +1,6 @@
 package dev.cairn.node.notify;
 
+import dev.cairn.node.status.Condition.Name;
 import dev.cairn.node.status.Subject.Cause;
 import dev.cairn.proto.FaultRecord;
 import java.time.Duration;
@@ -58,9 +59,10 @@ final class FaultTracker {
         return new Findings(List.copyOf(known.values()), due.values().stream().map(group -> transition(group, known)).toList());
     }
 
-    /// A crash cannot pass by itself, and a node that keeps crashing would never last for the hold.
+    /// A crash cannot pass by itself, and a node that keeps crashing would never last for the hold. An attack cannot wait.
     private static boolean isUrgent(Pending one) {
-        return one.step == Step.BEGAN && Faults.isCrash(one.fault.getCondition());
+        return one.step == Step.BEGAN && (Faults.isCrash(one.fault.getCondition())
+                || Stream.of(Name.MASS_CHANGE, Name.GUARD_LOOSENING).anyMatch(name -> name.text().equals(one.fault.getCondition())));
     }
 
     private static Map<Faults.Key, FaultRecord> refine(List<FaultRecord> reported, Map<Faults.Key, FaultRecord> present) {

@@ -198,6 +198,14 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         LIMIT_EXCEEDED(Severity.WARNING, "nothing is refused yet: delete something, or raise the limit; 'cairn quota list DIR' shows all limits"),
         /// A snapshot cannot be made, or waits for a mount.
         SNAPSHOT_MISSED(Severity.WARNING, "do what the message says; the server keeps trying"),
+        /// One user has overwritten or deleted many old files. The server holds the last snapshot from before.
+        MASS_CHANGE(Severity.WARNING, "if this is an attack or an accident, stop that user's program and restore the files, as "
+                + "docs/guides/ransomware.md shows. In the end, 'cairn snapshot alarm --dismiss DIR' ends the alarm"),
+        /// Somebody has asked to delete a guarded snapshot, or to weaken the guard. The request waits for one period.
+        GUARD_LOOSENING(Severity.WARNING, "unless you want this, run 'cairn snapshot guard --cancel DIR', and find out who has root on "
+                + "that machine; otherwise wait"),
+        /// A slot runs a version that does not know the guard of snapshots.
+        GUARD_IGNORED(Severity.WARNING, "install Cairn 0.10 or later on each machine with a slot, and run 'cairn restart DIR' there"),
         /// A restore has not reached its end, and still holds its snapshot.
         RESTORE_INTERRUPTED(Severity.WARNING, "repeat the restore, which 'cairn snapshot list DIR' names; to give it up instead, run "
                 + "'cairn snapshot release NAME DIR'"),

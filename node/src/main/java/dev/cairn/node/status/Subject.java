@@ -37,7 +37,9 @@ public record Subject(Kind kind, String name, String node, Cause cause) {
         CRASH,
         /// A part of the reporting machine's gateway, such as a server or a file.
         GATEWAY,
-        SLOT, NODE, TIER, SETTING, MIRROR, QUOTA, TASK, INODE, SPACE, SNAPSHOT;
+        /// A loosening of the snapshots' guard, by its setting and value.
+        REQUEST,
+        SLOT, NODE, TIER, SETTING, MIRROR, QUOTA, TASK, INODE, SPACE, SNAPSHOT, USER;
 
         public Subject named(Object name) {
             return new Subject(this, name.toString(), "", Cause.UNKNOWN);

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.access;
 
 import dev.cairn.block.SlotTable;
+import dev.cairn.proto.GuardReport;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.QuorumException;
@@ -37,7 +38,8 @@ public final class MemoryServer implements ServerAccess {
     public MemoryServer(ServerState state, ActorSystem<?> system) {
         this.system = system;
         status = new ServerStatus(ServerStatus.Phase.SERVING, Optional.empty(), Instant.now(), state.term() + 1, 0, 1, state.report(),
-                false, false, false, List.of(), 0, 0, 0, 0, List.of(), ArchiveStatus.NONE, "", Duration.ZERO, "", List.of(), List.of());
+                false, false, false, List.of(), 0, 0, 0, 0, List.of(), ArchiveStatus.NONE, "", Duration.ZERO, "", List.of(), List.of(),
+                GuardReport.getDefaultInstance());
         system.systemActorOf(behavior(state), "cairn-server", Props.empty());
     }
 

@@ -101,7 +101,7 @@ public final class NodeIdentity implements AutoCloseable {
     /// This node as the one that has the slot.
     public SlotNode taking(QuorumSlot slot) {
         return SlotId.of(slot).toMessage().setNodeId(nodeId).setIncarnation(incarnation).setHonoursSnapshotLeases(true)
-                .setHonoursSnapshotHolds(true).build();
+                .setHonoursSnapshotHolds(true).setHonoursSnapshotGuard(true).build();
     }
 
     @Override

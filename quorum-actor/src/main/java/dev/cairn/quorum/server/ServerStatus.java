@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server;
 
+import dev.cairn.proto.GuardReport;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.server.core.ArchiveStatus;
@@ -27,7 +28,7 @@ import java.util.Optional;
 public record ServerStatus(Phase phase, Optional<String> problem, Instant since, long term, int slot, int mounts,
         SpaceReport space, boolean metadataLow, boolean dataLow, boolean dataComes, List<Integer> runsByLevel, long mergeDebt,
         int mergeJobs, long requests, long batches, List<LimitTable.Excess> exceeded, ArchiveStatus archive, String scheduleTrouble,
-        Duration longestStep, String restarts, List<Eviction> evictions, List<SnapshotInfo> heldByRestores) {
+        Duration longestStep, String restarts, List<Eviction> evictions, List<SnapshotInfo> heldByRestores, GuardReport guard) {
     public enum Phase {
         /// Recovering from the journal, or waiting before it is tried again.
         STARTING,
@@ -39,18 +40,19 @@ public record ServerStatus(Phase phase, Optional<String> problem, Instant since,
 
     public static ServerStatus of(Phase phase, Optional<String> problem, int slot) {
         return new ServerStatus(phase, problem, Instant.now(), 0, slot, 0, SpaceReport.getDefaultInstance(), false, false, false,
-                List.of(), 0, 0, 0, 0, List.of(), ArchiveStatus.NONE, "", Duration.ZERO, "", List.of(), List.of());
+                List.of(), 0, 0, 0, 0, List.of(), ArchiveStatus.NONE, "", Duration.ZERO, "", List.of(), List.of(),
+                GuardReport.getDefaultInstance());
     }
 
     public ServerStatus withProblem(Optional<String> other) {
         return other.isEmpty() ? this : new ServerStatus(phase, other, since, term, slot, mounts, space, metadataLow, dataLow, dataComes,
                 runsByLevel, mergeDebt, mergeJobs, requests, batches, exceeded, archive, scheduleTrouble, longestStep, restarts, evictions,
-                heldByRestores);
+                heldByRestores, guard);
     }
 
     ServerStatus withRestarts(String why) {
         return new ServerStatus(phase, problem, since, term, slot, mounts, space, metadataLow, dataLow, dataComes,
                 runsByLevel, mergeDebt, mergeJobs, requests, batches, exceeded, archive, scheduleTrouble, longestStep, why, evictions,
-                heldByRestores);
+                heldByRestores, guard);
     }
 }

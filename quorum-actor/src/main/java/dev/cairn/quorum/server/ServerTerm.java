@@ -379,6 +379,6 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
                 state.writers().keySet().stream().anyMatch(rid -> state.pools().dataExhausted(HolderId.mount(rid))), core.dataComes(System.nanoTime()),
                 List.copyOf(runsByLevel), runs.weight(0), state.mergeJobsOut(), requests, batches, state.limits().exceeded(),
                 core.archive(System.nanoTime()), core.snapshotTrouble(System.nanoTime()), longestStep.get(), "", core.evictions(),
-                state.snapshots().heldByRestores());
+                state.snapshots().heldByRestores(), core.guardReport(System.nanoTime()));
     }
 }

@@ -1,18 +1,22 @@
 package dev.cairn.quorum.state;
 
+import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.CountFreed;
 import dev.cairn.proto.FreedCounted;
+import dev.cairn.proto.GuardReport;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.RunRef;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.SnapshotHoldChange;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotSummary;
 import dev.cairn.proto.SpaceReport;
+import dev.cairn.proto.StoredGuard;
 import dev.cairn.proto.StoredSnapshots;
 import dev.cairn.transaction.RestoreHolds;
 import dev.cairn.transaction.SnapshotPeriod;
@@ -35,12 +39,17 @@ public final class SnapshotTable {
     private final TreeMap<Integer, Row> rows = new TreeMap<>();
     /// The newest snapshot of a kind, if it has been deleted.
     private final EnumMap<SnapshotPeriod, SnapshotInfo> deleted = new EnumMap<>(SnapshotPeriod.class);
+    /// With the guard's state, as the journal has it.
+    private SnapshotSchedule storedSchedule;
     private SnapshotSchedule schedule;
+    private StoredGuard guard;
+    /// Null after each change, until somebody asks.
+    private GuardRules rules;
     private int lastNr;
 
     SnapshotTable(SpacePools pools, StoredSnapshots stored) {
         this.pools = pools;
-        schedule = stored.getSchedule();
+        setSchedule(stored.getSchedule());
         lastNr = stored.getLastNr();
         stored.getDeletedList().forEach(info -> deleted.put(SnapshotPeriod.of(info).orElseThrow(), info));
         // Snapshots have most runs in common, and shared their objects before they were stored.
@@ -56,8 +65,8 @@ public final class SnapshotTable {
 
     /// Empty for a volume that never used snapshots, so that its state stays as format 2 has it.
     Optional<StoredSnapshots> store() {
-        if (lastNr == 0 && schedule.equals(SnapshotSchedule.getDefaultInstance())) return Optional.empty();
-        var stored = StoredSnapshots.newBuilder().setSchedule(schedule).setLastNr(lastNr).addAllDeleted(deleted.values());
+        if (lastNr == 0 && storedSchedule.equals(SnapshotSchedule.getDefaultInstance())) return Optional.empty();
+        var stored = StoredSnapshots.newBuilder().setSchedule(storedSchedule).setLastNr(lastNr).addAllDeleted(deleted.values());
         rows.forEach((nr, row) -> stored.addSnapshotsBuilder().setInfo(row.info).setManifest(row.manifest)
                 .setMetadata(pools.metadataSnapshots().store(index(nr))).setData(pools.dataSnapshots().store(index(nr))));
         return Optional.of(stored.build());
@@ -66,6 +75,7 @@ public final class SnapshotTable {
     void create(SnapshotInfo info, Manifest manifest) {
         lastNr = info.getNr();
         rows.put(lastNr, new Row(info, manifest));
+        rules = null;
         SnapshotPeriod.of(info).ifPresent(deleted::remove);
         pools.createSnapshot();
     }
@@ -100,9 +110,10 @@ public final class SnapshotTable {
     void delete(int nr) {
         var row = rows.get(nr);
         if (row == null) throw new IllegalStateException("snapshot " + nr + " is deleted but does not exist");
-        SnapshotPeriod.of(row.info).filter(period -> period.kept(schedule) > 0 && scheduled(period).getLast().getNr() == nr)
+        SnapshotPeriod.of(row.info).filter(period -> kept(period) > 0 && scheduled(period).getLast().getNr() == nr)
                 .ifPresent(period -> deleted.putIfAbsent(period, row.info));
         rows.remove(nr);
+        rules = null;
         pools.deleteSnapshot(index(nr));
     }
 
@@ -115,6 +126,7 @@ public final class SnapshotTable {
         var info = named(name).orElseThrow(() -> new IllegalStateException("snapshot " + name + " is held or released but does not exist"));
         rows.put(info.getNr(), new Row(info.toBuilder().setHeld(holds.getHeld()).setHeldOnlyByRestores(holds.getOnlyByRestores())
                 .clearRestoreHolds().addAllRestoreHolds(holds.getRestoreHoldsList()).build(), manifest(info.getNr())));
+        rules = null;
     }
 
     public List<SnapshotInfo> heldByRestores() {
@@ -125,9 +137,42 @@ public final class SnapshotTable {
         return rows.headMap(nr).size();
     }
 
-    void setSchedule(SnapshotSchedule wanted) {
-        schedule = wanted;
-        deleted.keySet().removeIf(period -> period.kept(wanted) == 0);
+    void setSchedule(SnapshotSchedule stored) {
+        try {
+            guard = StoredGuard.parseFrom(stored.getStoredGuard());
+        } catch (InvalidProtocolBufferException e) {
+            throw new IllegalStateException("the state of the snapshots' guard is damaged", e);
+        }
+        storedSchedule = stored;
+        schedule = stored.toBuilder().clearStoredGuard().build();
+        rules = null;
+        deleted.keySet().removeIf(period -> kept(period) == 0);
+    }
+
+    /// An event that stores both. The guard travels inside the schedule, so that even a checkpoint of version 0.9 keeps it.
+    public static ServerEvent.Builder storing(SnapshotSchedule schedule, StoredGuard guard) {
+        var stored = schedule.toBuilder().clearStoredGuard();
+        return ServerEvent.newBuilder().setSnapshotsScheduled(
+                guard.equals(StoredGuard.getDefaultInstance()) ? stored : stored.setStoredGuard(guard.toByteString()));
+    }
+
+    /// An event whose body changes nothing. Older versions replay that body, and pass over whatever is added to the event.
+    public ServerEvent.Builder emptyEvent() {
+        return ServerEvent.newBuilder().setSnapshotsScheduled(storedSchedule);
+    }
+
+    public StoredGuard guard() {
+        return guard;
+    }
+
+    public GuardRules rules() {
+        if (rules == null) rules = new GuardRules(guard, schedule, all().toList());
+        return rules;
+    }
+
+    /// How many snapshots of this kind the server keeps making.
+    public int kept(SnapshotPeriod period) {
+        return period.kept(SnapshotPeriod.inForce(schedule, guard.getDays()));
     }
 
     public SnapshotSchedule schedule() {
@@ -135,10 +180,11 @@ public final class SnapshotTable {
     }
 
     public SnapshotSummary summary(SpaceReport space) {
-        var summary = SnapshotSummary.newBuilder().setCount(count()).setSchedule(schedule).addAllHeldByRestores(heldByRestores())
+        var summary = SnapshotSummary.newBuilder().setCount(count()).setSchedule(schedule)
+                .addAllHeldByRestores(heldByRestores().stream().map(this::shown).toList())
                 .setHeldDataBytes(space.getData().getSnapshots() * space.getData().getBlockBytes());
         if (!rows.isEmpty()) {
-            summary.setNewest(rows.lastEntry().getValue().info);
+            summary.setNewest(shown(rows.lastEntry().getValue().info));
         }
         return summary.build();
     }
@@ -158,12 +204,17 @@ public final class SnapshotTable {
 
     /// All snapshots and their schedule, from which their ends follow.
     public SnapshotList list() {
-        return SnapshotList.newBuilder().addAllSnapshots(all().toList()).setSchedule(schedule).build();
+        return SnapshotList.newBuilder().addAllSnapshots(all().map(this::shown).toList()).setSchedule(schedule)
+                .setGuard(GuardReport.newBuilder().setDays(guard.getDays())).build();
+    }
+
+    private SnapshotInfo shown(SnapshotInfo info) {
+        return rules().shown(info, guard.getClockSeconds());
     }
 
     /// Oldest first.
     public List<SnapshotInfo> scheduled(SnapshotPeriod period) {
-        return all().filter(info -> SnapshotPeriod.of(info).orElse(null) == period).toList();
+        return rules().scheduled(period);
     }
 
     /// Whether the period that has this time has got its snapshot, under whatever name, even if that has been deleted since.
@@ -171,6 +222,10 @@ public final class SnapshotTable {
         return named(period.nameAt(unixSeconds)).isPresent()
                 || Stream.concat(scheduled(period).stream(), Stream.ofNullable(deleted.get(period)))
                         .anyMatch(info -> period.between(info.getCreatedSeconds(), unixSeconds) == 0);
+    }
+
+    public Optional<SnapshotInfo> numbered(int nr) {
+        return Optional.ofNullable(rows.get(nr)).map(Row::info);
     }
 
     public Optional<SnapshotInfo> named(String name) {

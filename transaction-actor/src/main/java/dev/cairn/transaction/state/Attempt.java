@@ -5,6 +5,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.ClaimBlocks;
 import dev.cairn.proto.LockName;
+import dev.cairn.proto.OldFileRule;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceReport;
@@ -367,6 +368,11 @@ public final class Attempt implements Tx {
     @Override
     public boolean compliance() {
         return mount.clock.getCompliance();
+    }
+
+    @Override
+    public OldFileRule oldFileRule() {
+        return mount.clock.getOldFiles();
     }
 
     @Override

@@ -100,10 +100,10 @@ public final class MirrorVolume implements AutoCloseable {
         return live.changeSnapshots(ChangeSnapshots.newBuilder().setCreate(create)).getSnapshot();
     }
 
-    /// A snapshot that an operator holds stays, and does not stop the mirror.
+    /// A snapshot that is held or guarded stays, and does not stop the mirror.
     void deleteSnapshot(String name) throws IOException {
         var found = snapshot(name);
-        if (found == null || !found.getHeld()) {
+        if (found == null || (!found.getHeld() && !found.hasGuardedSeconds())) {
             live.changeSnapshots(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name)));
         }
     }

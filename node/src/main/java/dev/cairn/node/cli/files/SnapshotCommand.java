@@ -5,6 +5,7 @@ import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.status.GuardLines;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.RestoreHold;
@@ -15,22 +16,23 @@ import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.state.SnapshotTable;
 import dev.cairn.text.Bytes;
+import dev.cairn.transaction.GuardText;
 import dev.cairn.transaction.RestoreHolds;
 import dev.cairn.transaction.SnapshotKind;
-import dev.cairn.transaction.SnapshotPeriod;
 import dev.cairn.util.Poll;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "snapshot", subcommands = {SnapshotCommand.Create.class, SnapshotCommand.Listing.class, SnapshotDeleteCommand.class,
-        SnapshotCommand.Schedule.class, SnapshotDiffCommand.class, SnapshotRestoreCommand.class, SnapshotCommand.Hold.class,
-        SnapshotCommand.Release.class},
+        SnapshotScheduleCommand.class, SnapshotDiffCommand.class, SnapshotRestoreCommand.class, SnapshotCommand.Hold.class,
+        SnapshotCommand.Release.class, SnapshotGuardCommand.class, SnapshotAlarmCommand.class},
         description = {"Makes, lists, compares, restores and deletes read-only snapshots of a whole volume.", "",
             "A snapshot's files are below .snapshots/NAME in the volume's root. 'chmod 700 .snapshots' closes all snapshots to users.",
             "See docs/guides/snapshots.md."})
@@ -39,7 +41,7 @@ final class SnapshotCommand extends Cairn.Subcommand {
 
     @Override
     public void run() {
-        throw usage("give a command: create, list, diff, restore, hold, release, delete or schedule");
+        throw usage("give a command: create, list, diff, restore, hold, release, delete, schedule, guard or alarm");
     }
 
     /// For `df` and `usage`.
@@ -60,14 +62,9 @@ final class SnapshotCommand extends Cairn.Subcommand {
         if (!info.getCaveat().isEmpty()) command.print("%s may not be exactly one moment: %s", info.getName(), info.getCaveat());
     }
 
-    static void announceDeletion(VolumeCommand command, SnapshotInfo info) {
-        command.print("deleting %s of %s, which alone has %s of data", info.getName(), RetainCommand.date(info.getCreatedSeconds()),
+    static String deletion(SnapshotInfo info) {
+        return "deleting %s of %s, which alone has %s of data".formatted(info.getName(), RetainCommand.date(info.getCreatedSeconds()),
                 Bytes.human(info.getUniqueDataBlocks() * SpacePools.DATA_BLOCK_BYTES));
-    }
-
-    private static String describe(SnapshotSchedule schedule) {
-        return "the schedule keeps %d hourly, %d daily and %d monthly snapshots"
-                .formatted(schedule.getHourly(), schedule.getDaily(), schedule.getMonthly());
     }
 
     abstract static class Named extends VolumeCommand.AtDir {
@@ -133,7 +130,12 @@ final class SnapshotCommand extends Cairn.Subcommand {
                             + "only this snapshot has" : " still runs, and keeps its own hold")));
             var released = found.toBuilder().setHeld(!running.isEmpty()).setHeldOnlyByRestores(!running.isEmpty()).clearRestoreHolds()
                     .addAllRestoreHolds(running).build();
-            boolean expired = running.isEmpty() && SnapshotKind.hasExpired(released, snapshots(mount()), Instant.now().getEpochSecond());
+            var all = snapshots(mount());
+            if (all.getGuard().getDays() > 0 && RestoreHolds.isHeldByOperator(found)) {
+                releaseLater(found, all.getGuard().getDays());
+                return;
+            }
+            boolean expired = running.isEmpty() && SnapshotKind.hasExpired(released, all, Instant.now().getEpochSecond());
             if (!json) {
                 print("releasing snapshot %s%s", name, expired ? ", which has expired and will be deleted at once"
                         : SnapshotKind.PULLED.includes(released) || SnapshotKind.MIRROR_BASE.includes(released)
@@ -141,6 +143,13 @@ final class SnapshotCommand extends Cairn.Subcommand {
             }
             if (!dryRun.stops(this)) setHeld(false);
             if (json) json(released);
+        }
+
+        private void releaseLater(SnapshotInfo found, int guardDays) {
+            if (!json) print("releasing snapshot %s after the guard's wait of %s", name, GuardText.days(guardDays));
+            var changed = dryRun.stops(this) ? SnapshotsChanged.newBuilder().setSnapshot(found).build() : setHeld(false);
+            if (changed.getDeferredCount() > 0) progress().warn(advice().complete(GuardText.waits(changed.getDeferredList())));
+            if (json) json(changed.getSnapshot());
         }
 
         /// The server needs a few seconds to notice a kill.
@@ -166,11 +175,15 @@ final class SnapshotCommand extends Cairn.Subcommand {
             }
             var rows = new ArrayList<String[]>();
             rows.add(new String[] {"Name", "Created", "Files", "Data", "Metadata", "Seq", "Retained"});
-            for (var one : all.getSnapshotsList())
-                rows.add(new String[] {one.getName(), RetainCommand.date(one.getCreatedSeconds()), Long.toString(one.getFiles()),
+            if (all.getGuard().getDays() > 0) rows.set(0, withGuarded(rows.getFirst(), "Guarded"));
+            for (var one : all.getSnapshotsList()) {
+                var row = new String[] {one.getName(), RetainCommand.date(one.getCreatedSeconds()), Long.toString(one.getFiles()),
                     amount(one.getUniqueDataBlocks(), SpacePools.DATA_BLOCK_BYTES),
                     amount(one.getUniqueMetadataBlocks(), SpacePools.METADATA_BLOCK_BYTES),
-                    Long.toString(one.getSeq()), RetainCommand.date(one.getRetainedUntil())});
+                    Long.toString(one.getSeq()), RetainCommand.date(one.getRetainedUntil())};
+                rows.add(all.getGuard().getDays() == 0 ? row
+                        : withGuarded(row, one.hasGuardedSeconds() || RestoreHolds.isHeldByOperator(one) ? "yes" : "-"));
+            }
             table(rows);
             if (rows.size() > 1) {
                 legend("Data and Metadata are what deleting the snapshot would free"
@@ -181,45 +194,18 @@ final class SnapshotCommand extends Cairn.Subcommand {
             all.getSnapshotsList().forEach(one -> RestoreHolds.of(one).forEach(hold -> print("snapshot %s is held by the %s, which %s",
                     one.getName(), RestoreHolds.name(hold), hold.getInterrupted() ? "was interrupted: repeat it" : "is running")));
             all.getSnapshotsList().forEach(one -> printCaveat(this, one));
-            if (!all.getSchedule().equals(SnapshotSchedule.getDefaultInstance())) print("%s", describe(all.getSchedule()));
+            if (!all.getSchedule().equals(SnapshotSchedule.getDefaultInstance())) {
+                print("%s", SnapshotScheduleCommand.describe(all.getSchedule()));
+            }
+            if (all.hasGuard()) GuardLines.of(all.getGuard()).forEach(line -> advise("%-10s %s", line.topic(), line.text()));
+        }
+
+        private static String[] withGuarded(String[] row, String last) {
+            return Stream.concat(Stream.of(row), Stream.of(last)).toArray(String[]::new);
         }
 
         private String amount(long blocks, int blockBytes) {
             return human ? Bytes.human(blocks * blockBytes) : Long.toString(blocks);
-        }
-    }
-
-    @Command(name = "schedule", description = {"Sets or prints how many snapshots the volume makes and keeps by itself.", "",
-        "A count that is not given stays as it is. A lower count deletes the oldest snapshots of its kind at once."})
-    static final class Schedule extends VolumeCommand.AtDir {
-        @Option(names = "--hourly", paramLabel = "N", description = "Keep this many hourly snapshots.")
-        Integer hourly;
-        @Option(names = "--daily", paramLabel = "N", description = "Keep this many daily snapshots.")
-        Integer daily;
-        @Option(names = "--monthly", paramLabel = "N", description = "Keep this many monthly snapshots.")
-        Integer monthly;
-
-        @Mixin
-        DryRun dryRun;
-
-        @Override
-        public void run() {
-            var all = snapshots(mount());
-            var before = all.getSchedule();
-            var wanted = before.toBuilder();
-            if (hourly != null) wanted.setHourly(hourly);
-            if (daily != null) wanted.setDaily(daily);
-            if (monthly != null) wanted.setMonthly(monthly);
-            var refusal = SnapshotTable.againstSchedule(wanted.build());
-            if (refusal.isPresent()) throw new CommandFailure(refusal.get());
-            for (var period : SnapshotPeriod.values()) {
-                if (!json) period.expired(all.getSnapshotsList(), wanted.build()).forEach(one -> announceDeletion(this, one));
-            }
-            if (!dryRun.stops(this) && !wanted.build().equals(before)) {
-                changeSnapshots(mount(), ChangeSnapshots.newBuilder().setSchedule(wanted));
-            }
-            if (json) json(wanted);
-            else print("%s", describe(wanted.build()));
         }
     }
 }

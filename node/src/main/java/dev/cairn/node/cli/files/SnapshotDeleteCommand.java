@@ -7,10 +7,13 @@ import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.CountFreed;
 import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.Loosening;
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.SnapshotsDeleted;
 import dev.cairn.quorum.state.SnapshotTable;
 import dev.cairn.text.Bytes;
+import dev.cairn.transaction.GuardText;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -25,7 +28,8 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "delete", description = {"Deletes snapshots and frees the blocks that only they have.", "",
-    "Several snapshots can free far more than the sum of what each has alone. --dry-run says how much."})
+    "Several snapshots can free far more than the sum of what each has alone. --dry-run says how much.",
+    "A guarded snapshot stays for one period of 'cairn snapshot guard', and the command exits with 1."})
 @NullMarked
 final class SnapshotDeleteCommand extends VolumeCommand.AtPath {
     @Parameters(index = "0", paramLabel = "NAME", description = "The snapshot's name, or FIRST%%LAST for these two and all between "
@@ -40,6 +44,7 @@ final class SnapshotDeleteCommand extends VolumeCommand.AtPath {
 
     @Mixin
     DryRun dryRun = new DryRun();
+    private final List<Loosening> deferred = new ArrayList<>();
 
     @Override
     public void run() {
@@ -69,9 +74,10 @@ final class SnapshotDeleteCommand extends VolumeCommand.AtPath {
             throw new CommandFailure(refusal.get());
         }
         if (refusal.isEmpty() && !json) {
-            SnapshotCommand.announceDeletion(this, found.orElseThrow());
+            announce(found.orElseThrow());
         }
-        var deleted = dryRun.stops(this) ? found.orElseThrow() : delete(mount, name);
+        var deleted = dryRun.stops(this) ? found.orElseThrow() : delete(mount, name).getSnapshot();
+        failIfDeferred();
         if (json) {
             json(deleted);
         } else if (!dryRun.wanted) {
@@ -115,16 +121,16 @@ final class SnapshotDeleteCommand extends VolumeCommand.AtPath {
             }
         }
         if (!json) {
-            result.getSnapshotsList().forEach(one -> SnapshotCommand.announceDeletion(this, one));
+            result.getSnapshotsList().forEach(this::announce);
             print("together they free %s", freed);
         }
         if (!dryRun.stops(this)) {
             for (var one : result.getSnapshotsList()) {
-                delete(mount, one.getName());
-                if (!json) {
+                if (delete(mount, one.getName()).getDeferredCount() == 0 && !json) {
                     print("deleted snapshot %s", one.getName());
                 }
             }
+            failIfDeferred();
         }
         if (json) {
             json(result);
@@ -147,9 +153,23 @@ final class SnapshotDeleteCommand extends VolumeCommand.AtPath {
         } while (count.getFirstBlock() != 0);
     }
 
-    private SnapshotInfo delete(Path mount, String snapshot) {
+    private void announce(SnapshotInfo snapshot) {
+        print("%s%s", snapshot.hasGuardedSeconds() ? "after the guard's wait, " : "", SnapshotCommand.deletion(snapshot));
+    }
+
+    /// A script must not take such a snapshot for gone.
+    private void failIfDeferred() {
+        if (!deferred.isEmpty()) {
+            throw new CommandFailure((deferred.size() == 1 ? "" : "%d snapshots are still there: ".formatted(deferred.size()))
+                    + GuardText.waits(deferred.subList(0, 1)));
+        }
+    }
+
+    private SnapshotsChanged delete(Path mount, String snapshot) {
         var delete = ChangeSnapshots.Delete.newBuilder().setName(snapshot).setForce(force);
-        return changeSnapshots(mount, ChangeSnapshots.newBuilder().setDelete(delete)).getSnapshot();
+        var changed = changeSnapshots(mount, ChangeSnapshots.newBuilder().setDelete(delete));
+        deferred.addAll(changed.getDeferredList());
+        return changed;
     }
 
     private static String sizes(long dataBlocks, long metadataBlocks) {

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.nodes;
 
 import static dev.cairn.node.cli.nodes.StatusLines.count;
 
+import dev.cairn.node.status.GuardLines;
 import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.ClusterReport;
@@ -48,7 +49,12 @@ final class ProtectionText {
         var kept = snapshots.getSchedule();
         boolean hasSchedule = kept.getHourly() + kept.getDaily() + kept.getMonthly() != 0;
         lines.add("snapshots", existing + (!hasSchedule ? ""
-                : "; the schedule keeps %d hourly, %d daily, %d monthly".formatted(kept.getHourly(), kept.getDaily(), kept.getMonthly())));
+                : "; the schedule %s %d hourly, %d daily, %d monthly"
+                        .formatted(kept.getPaused() ? "is paused, and otherwise keeps" : "keeps",
+                        kept.getHourly(), kept.getDaily(), kept.getMonthly())));
+        if (snapshots.hasGuard()) {
+            GuardLines.of(snapshots.getGuard()).forEach(line -> lines.add(line.topic(), line.text()));
+        }
         for (var held : snapshots.getHeldByRestoresList()) {
             for (var hold : RestoreHolds.of(held)) {
                 var progress = hold.getInterrupted() ? "was interrupted" : "runs as process " + hold.getPid();

@@ -75,6 +75,11 @@ public final class FormatDesk {
         return programs.containsKey(rid) && Formats.reportsReaders(programs.get(rid).version);
     }
 
+    /// The counts for the alarm about mass changes have come with the same version as the reports of readers.
+    boolean predatesAlarm(long rid) {
+        return programs.containsKey(rid) && !reportsReaders(rid);
+    }
+
     void describe(MountsSeen.Mount.Builder mount) {
         var program = programs.get(mount.getRid());
         if (program != null) {

@@ -1,9 +1,11 @@
 package dev.cairn.quorum.server.core;
 
+import dev.cairn.proto.OldFileRule;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeClock;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
@@ -19,6 +21,7 @@ final class ServerClock {
     private final ServerState state;
     private final LongSupplier timeOfDay;
     private long reachedNanos, atNanos;
+    private Optional<OldFileRule> oldFileRule = Optional.empty();
 
     /// @param timeOfDay in milliseconds since 1970
     ServerClock(ServerState state, LongSupplier timeOfDay) {
@@ -41,7 +44,14 @@ final class ServerClock {
         long passed = nowNanos - atNanos, machine = machineNanos();
         atNanos = nowNanos;
         reachedNanos = compliance ? Math.max(reachedNanos, Math.min(machine, reachedNanos + passed + passed / GAINS_ONE_IN)) : machine;
-        return VolumeClock.newBuilder().setUnixSeconds(TimeUnit.NANOSECONDS.toSeconds(reachedNanos)).setCompliance(compliance).build();
+        var clock = VolumeClock.newBuilder().setUnixSeconds(TimeUnit.NANOSECONDS.toSeconds(reachedNanos)).setCompliance(compliance);
+        oldFileRule.ifPresent(clock::setOldFiles);
+        return clock.build();
+    }
+
+    /// Mounts hear with the time which files are old.
+    void setOldFileRule(Optional<OldFileRule> rule) {
+        oldFileRule = rule;
     }
 
     void tick(DecisionDraft draft, long nowNanos) {

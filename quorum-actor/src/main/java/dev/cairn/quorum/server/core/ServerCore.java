@@ -1,8 +1,11 @@
 package dev.cairn.quorum.server.core;
 
 import dev.cairn.allocator.HolderId;
+import dev.cairn.block.Formats;
 import dev.cairn.proto.FarewellTaken;
+import dev.cairn.proto.GuardReport;
 import dev.cairn.proto.Manifest;
+import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.Refused;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.ServerEvent;
@@ -68,6 +71,7 @@ public final class ServerCore {
     private final ChunkDesks chunks;
     private final SnapshotDesk snapshots;
     private final SnapshotHoldHandler holds;
+    private final GuardDesk guard;
     private final BlockClaimHandler claims;
     private final FormatDesk formats;
     private final CutDesk cuts;
@@ -117,10 +121,12 @@ public final class ServerCore {
         merges = new MergeDesk(state, validator, manifest, leases.workers);
         chunks = new ChunkDesks(state, settings, leases::lives, leases::isHeard, nodes, timeOfDay);
         size = new SizeDesk(state, capacity, chunks.mirror);
-        snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0, snapshotLeases);
         holds = new SnapshotHoldHandler(state, snapshotLeases::isDeleting, settings.tick());
+        var snapshotGuard = new SnapshotGuard(state, holds);
+        snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0, snapshotLeases, snapshotGuard);
         claims = new BlockClaimHandler(state);
         formats = new FormatDesk(state, chunks.mirror);
+        guard = new GuardDesk(state, snapshotGuard, snapshotLeases::isDeleting, nodes, formats, clock);
         cuts = new CutDesk(state, snapshots, leases, lockTable, horizon, formats, clock);
         totals = new TotalsDesk(state);
         commits = new CommitDesk(state, validator, manifest, locks, horizon, freeing, merges, snapshots, timeOfDay);
@@ -158,6 +164,7 @@ public final class ServerCore {
         chunks.startTerm(draft, nowNanos);
         lastPushes = nowNanos;
         clock.start(nowNanos);
+        guard.startTerm(nowNanos);
         merges.heardCommit(nowNanos);
         return draft.take();
     }
@@ -244,7 +251,7 @@ public final class ServerCore {
             case GET_SPACE_REPORT -> draft.reply(request, ServerReply.newBuilder().setSpaceReport(state.report()));
             case GET_TOTALS -> draft.reply(request, ServerReply.newBuilder().setTotalsRead(totals.read(request.getGetTotals())));
             case GET_MOUNTS -> draft.reply(request,
-                    ServerReply.newBuilder().setMountsSeen(mounts.seen(nowNanos).toBuilder().addAllClients(clientKeys.rows())
+                    ServerReply.newBuilder().setMountsSeen(mountsSeen(nowNanos).addAllClients(clientKeys.rows())
                             .setWhyNoMount(request.getOfReader() ? readers.whyNoMount(rid, nowNanos) : "")));
             case MANAGE_CLIENTS -> clientKeys.manage(draft, request, clock.now(nowNanos).getUnixSeconds(), nowNanos);
             case GET_ACTIVITY -> surveys.get(draft, request, nowNanos);
@@ -293,7 +300,8 @@ public final class ServerCore {
             case AWAIT_FULL -> ofMount(request, nowNanos, () -> freeing.heard(request, nowNanos));
             case CUT_STEP_DONE -> ofMount(request, nowNanos, () -> cuts.reported(draft, request));
             case GET_SNAPSHOTS -> ofMount(request, nowNanos,
-                    () -> draft.reply(request, claims.withBlockStates(request, snapshots.list(request.getGetSnapshots(), nowNanos))));
+                    () -> draft.reply(request, claims.withBlockStates(request,
+                            snapshots.list(request.getGetSnapshots(), () -> guard.report(nowNanos), nowNanos))));
             case CLAIM_BLOCKS -> ofMount(request, nowNanos, () -> claims.claim(draft, request));
 
             case COMMIT_LOG -> once(request, nowNanos, () -> commits.commit(draft, request, request.getCommitLog(), nowNanos));
@@ -377,6 +385,7 @@ public final class ServerCore {
         freeing.tick(draft, nowNanos);
         clock.tick(draft, nowNanos);
         holds.tick(draft, clock.now(nowNanos).getUnixSeconds());
+        guard.tick(draft, nowNanos);
         cuts.tick(draft, nowNanos);
         horizon.answer(draft, lockTable.allKnown());
         merges.offer(draft, 0, nowNanos);
@@ -415,6 +424,16 @@ public final class ServerCore {
 
     public String snapshotTrouble(long nowNanos) {
         return cuts.trouble(nowNanos);
+    }
+
+    public GuardReport guardReport(long nowNanos) {
+        return guard.report(nowNanos).orElse(GuardReport.getDefaultInstance());
+    }
+
+    private MountsSeen.Builder mountsSeen(long nowNanos) {
+        var seen = mounts.seen(nowNanos).toBuilder();
+        guard.report(nowNanos).ifPresent(report -> seen.getSnapshotsBuilder().setGuard(report));
+        return seen;
     }
 
     public boolean dataComes(long nowNanos) {
@@ -462,10 +481,17 @@ public final class ServerCore {
 
     private SnapshotsChanged changeSnapshotsAtOnce(ServerRequest request, long nowNanos) {
         var change = request.getChangeSnapshots();
-        if (!change.hasHold() && !change.hasRestoreHold()) return snapshots.change(draft, change);
-        var changed = change.hasHold() ? holds.change(draft, change.getHold()) : holds.change(draft, change.getRestoreHold(),
-                state.mounts().get(request.getRid()).nodeId, clock.now(nowNanos).getUnixSeconds());
-        return changed.toBuilder().setSlotIgnoresHolds(nodes.anyIgnoresSnapshotHolds()).build();
+        var node = state.mounts().get(request.getRid()).nodeId;
+        long nowSeconds = clock.now(nowNanos).getUnixSeconds();
+        if (state.format() < Formats.V3) return SnapshotDesk.refused(SnapshotDesk.NEEDS_FORMAT);
+        return switch (change.getBodyCase()) {
+            case SCHEDULE, HOLD, GUARD -> guard.change(draft, change, node, isOnlySlot, nowSeconds);
+            case RESTORE_HOLD -> holds.change(draft, change.getRestoreHold(), node, nowSeconds).toBuilder()
+                    .setSlotIgnoresHolds(nodes.anyIgnoresSnapshotHolds()).build();
+            case END_MIRROR -> snapshots.endMirror(draft, change.getEndMirror());
+            case CREATE, CUT, DELETE -> throw new IllegalArgumentException(change.getBodyCase() + " may have to wait");
+            case BODY_NOT_SET -> SnapshotDesk.refused(SnapshotDesk.UNKNOWN_REQUEST);
+        };
     }
 
     private void changeSnapshots(ServerRequest request, long nowNanos) {

@@ -5,13 +5,14 @@ import dev.cairn.block.Formats;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.Extent;
 import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.GuardChange;
+import dev.cairn.proto.GuardReport;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotInfoOrBuilder;
 import dev.cairn.proto.SnapshotList;
-import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
@@ -26,6 +27,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 
@@ -38,17 +40,20 @@ final class SnapshotDesk {
     static final int RECLAIMED_EXTENTS_PER_STEP = 4096;
     /// A script may delete its snapshot first, and make the next one so much later.
     private static final Duration SERIES_GAP_MAX = Duration.ofMinutes(10);
-    private static final String NEEDS_FORMAT = "snapshots need format 3: run 'cairn upgrade DIR' first";
+    static final String UNKNOWN_REQUEST = "the server does not know this request: upgrade its node";
+    static final String NEEDS_FORMAT = "snapshots need format 3: run 'cairn upgrade DIR' first";
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9@_][A-Za-z0-9@_.:+-]{0,63}");
 
     private final ServerState state;
     private final LongSupplier horizon;
     private final SnapshotLeases leases;
+    private final SnapshotGuard guard;
     private int lastNrBeforeTerm;
     private long seriesOpenUntilSeconds = Long.MIN_VALUE;
     private String trouble = "";
 
-    SnapshotDesk(ServerState state, LongSupplier horizon, SnapshotLeases leases) {
+    SnapshotDesk(ServerState state, LongSupplier horizon, SnapshotLeases leases, SnapshotGuard guard) {
+        this.guard = guard;
         this.leases = leases;
         this.state = state;
         this.horizon = horizon;
@@ -67,11 +72,13 @@ final class SnapshotDesk {
         if (state.pools().dataFree().blocks() > freeBlocks) draft.pushGrowth();
     }
 
-    ServerReply.Builder list(GetSnapshots asked, long nowNanos) {
+    ServerReply.Builder list(GetSnapshots asked, Supplier<Optional<GuardReport>> report, long nowNanos) {
         var table = state.snapshots();
         var list = SnapshotList.newBuilder().setSchedule(table.schedule()).setChanges(2L * table.lastNr() - table.count());
         table.all().filter(info -> selects(asked, info)).limit(PAGE_ROWS)
-                .forEach(info -> list.addSnapshots(asked.getSizes() ? table.withSizes(info) : info));
+                .forEach(info -> list.addSnapshots(guard.shown(asked.getSizes() ? table.withSizes(info) : info)));
+        if (list.getSnapshotsCount() == 0 && asked.getName().isEmpty() && asked.getNr() == 0 && asked.getDescribeBlocksCount() == 0)
+            report.get().ifPresent(list::setGuard);
         if (asked.getManifest() && list.getSnapshotsCount() > 0) list.setManifest(table.manifest(list.getSnapshots(0).getNr()));
         if (asked.hasCountFreed() && list.getSnapshotsCount() > 0)
             list.setFreed(table.countFreed(list.getSnapshots(0).getNr(), asked.getCountFreed()));
@@ -95,22 +102,9 @@ final class SnapshotDesk {
                 .flatMap(extent -> kept.within(extent.start(), extent.end(), Integer.MAX_VALUE).stream()).toList());
     }
 
-    /// Carries out a change that never waits. A creation needs a cut ([CutDesk]), and a deletion the end of all leases ([#deleteNamed]).
-    SnapshotsChanged change(DecisionDraft draft, ChangeSnapshots change) {
-        if (state.format() < Formats.V3) return refused(NEEDS_FORMAT);
-        return switch (change.getBodyCase()) {
-            case SCHEDULE -> schedule(draft, change.getSchedule());
-            case END_MIRROR -> endMirror(draft, change.getEndMirror());
-            case CREATE, CUT, DELETE -> throw new IllegalArgumentException(change.getBodyCase() + " may have to wait");
-            case HOLD, RESTORE_HOLD -> throw new IllegalArgumentException("holds have their own handler");
-            case BODY_NOT_SET -> refused("the server does not know this request: upgrade its node");
-        };
-    }
-
-    /// Older versions replay the event's body, which changes nothing, and pass over the rest.
-    private SnapshotsChanged endMirror(DecisionDraft draft, String mirror) {
+    SnapshotsChanged endMirror(DecisionDraft draft, String mirror) {
         var pulled = state.snapshots().all().filter(info -> SnapshotKind.PULLED.includes(info, mirror)).map(SnapshotInfo::getNr).toList();
-        draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(state.snapshots().schedule()).addAllMirrorEndedSnapshots(pulled));
+        draft.emit(state.snapshots().emptyEvent().addAllMirrorEndedSnapshots(pulled));
         return SnapshotsChanged.getDefaultInstance();
     }
 
@@ -123,11 +117,18 @@ final class SnapshotDesk {
             return Optional.of("a snapshot's name has up to 64 letters, digits and @_.:+- and begins with a letter, a digit, @ or _");
         if (table.named(name).isPresent()) return Optional.of("snapshot " + name + " exists already: choose another name");
         if (table.count() >= SNAPSHOTS_MAX) return Optional.of("the volume has " + SNAPSHOTS_MAX + " snapshots: delete one first");
+        if (!hasPlace(wanted))
+            return Optional.of("the volume has %d snapshots, and the guard keeps the other places for the schedule: delete one first"
+                    .formatted(table.count()));
         if (table.lastNr() >= SnapshotNodes.NR_MAX || state.nextInodeGroup() > SnapshotNodes.INO_MAX / Tx.GROUP_INODES)
             return Optional.of("the volume has used up the numbers for snapshots: copy its files to a new volume");
         if (missingBlocks() <= 0) return UndoSnapshots.obstacle(wanted, table.all().toList(), table.lastNr());
         return Optional.of("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize DIR'"
                 .formatted(Math.ceilDiv(missingBlocks() * SpacePools.METADATA_BLOCK_BYTES, 1 << 20)));
+    }
+
+    private boolean hasPlace(SnapshotInfoOrBuilder wanted) {
+        return state.snapshots().count() + state.snapshots().rules().reservedPlaces(wanted, guard.clockSeconds()) < SNAPSHOTS_MAX;
     }
 
     private long missingBlocks() {
@@ -146,9 +147,13 @@ final class SnapshotDesk {
                 .setOfflineBlocks(state.totals().ofVolume(Total.OFFLINE)).setInoPrefix(freePrefix(info.getName()));
         info.setInSeries(SnapshotKind.formsSeries(info, state.snapshots().all().toList())
                 || (SnapshotKind.MANUAL.includes(info) && info.getCreatedSeconds() <= seriesOpenUntilSeconds));
+        if (guard.isOn()) {
+            // The next server's clock must not begin before this snapshot.
+            guard.update(draft, stored -> info.setMadeClockSeconds(stored.getClockSeconds()));
+        }
         draft.emit(ServerEvent.newBuilder().setSnapshotCreated(info));
         draft.pushGrowth();
-        return SnapshotsChanged.newBuilder().setSnapshot(info).build();
+        return SnapshotsChanged.newBuilder().setSnapshot(guard.shown(info.build())).build();
     }
 
     private int freePrefix(String name) {
@@ -169,19 +174,26 @@ final class SnapshotDesk {
             answer(draft, request, refused(refusal.get()));
         } else if (isOld && found.orElseThrow().getNr() > lastNrBeforeTerm) {
             answer(draft, request, refused("the request was delayed, and snapshot " + delete.getName() + " may be a newer one: try again"));
-        } else {
-            if (SnapshotKind.MANUAL.includes(found.orElseThrow())) seriesOpenUntilSeconds = nowSeconds + SERIES_GAP_MAX.toSeconds();
-            delete(draft, found.orElseThrow(), request);
+        } else if (!delete(draft, found.orElseThrow(), request)) {
+            answer(draft, request, guard.request(draft, List.of(SnapshotGuard.about(GuardChange.Setting.DELETE, delete.getName())),
+                    state.mounts().get(request.getRid()).nodeId, nowSeconds));
+        } else if (SnapshotKind.MANUAL.includes(found.orElseThrow())) {
+            seriesOpenUntilSeconds = nowSeconds + SERIES_GAP_MAX.toSeconds();
         }
     }
 
-    /// Every deletion begins here. A snapshot that nobody has read lately goes at once.
-    private void delete(DecisionDraft draft, SnapshotInfo info, ServerRequest... waiting) {
+    /// Every deletion begins here, unless the guard forbids it. A snapshot that nobody has read lately goes at once.
+    ///
+    /// @param waiting the request; none if the server deletes by itself
+    private boolean delete(DecisionDraft draft, SnapshotInfo info, ServerRequest... waiting) {
         boolean begins = !leases.isDeleting(info.getNr());
+        var guardedSeconds = state.snapshots().rules().guardedForSeconds(info, guard.clockSeconds());
+        if (begins && (waiting.length > 0 ? guardedSeconds.isPresent() : guardedSeconds.orElse(0) > 0)) return false;
         leases.beginDeletion(info.getNr(), List.of(waiting));
         if (!leases.isLeased(info.getNr())) finishDeletion(draft, info.getNr());
         // The mounts of a full volume learn that blocks are on their way, so their writers wait.
         else if (begins) draft.pushGrowth();
+        return true;
     }
 
     void expireLeases(DecisionDraft draft, long nowNanos) {
@@ -191,8 +203,9 @@ final class SnapshotDesk {
     private void finishDeletion(DecisionDraft draft, int nr) {
         var waiting = leases.endDeletion(nr);
         var deleted = SnapshotsChanged.newBuilder();
-        var info = state.snapshots().all().filter(other -> other.getNr() == nr).findAny().orElseThrow();
-        if (!waiting.isEmpty()) deleted.setSnapshot(state.snapshots().withSizes(info));
+        var info = state.snapshots().numbered(nr).orElseThrow();
+        if (!waiting.isEmpty()) deleted.setSnapshot(guard.shown(state.snapshots().withSizes(info)));
+        guard.forget(draft, info);
         draft.emit(ServerEvent.newBuilder().setSnapshotDeleted(nr));
         draft.pushGrowth();
         waiting.forEach(request -> answer(draft, request, deleted.build()));
@@ -203,13 +216,6 @@ final class SnapshotDesk {
             draft.keepAndReply(request, ServerReply.newBuilder().setSnapshotsChanged(changed));
     }
 
-    private static SnapshotsChanged schedule(DecisionDraft draft, SnapshotSchedule wanted) {
-        var refusal = SnapshotTable.againstSchedule(wanted);
-        if (refusal.isPresent()) return refused(refusal.get());
-        draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(wanted));
-        return SnapshotsChanged.getDefaultInstance();
-    }
-
     static SnapshotsChanged refused(String why) {
         return SnapshotsChanged.newBuilder().setRefused(why).build();
     }
@@ -217,16 +223,17 @@ final class SnapshotDesk {
     /// Deletes the snapshots that have expired, and returns whether a new one is due and can be made.
     boolean tick(DecisionDraft draft, long nowSeconds) {
         trouble = "";
-        state.snapshots().all().filter(info -> SnapshotKind.mustGo(info, state::report, nowSeconds)).toList()
+        state.snapshots().all().filter(info -> SnapshotKind.mustGo(info, state::report, nowSeconds)
+                        || (!info.getHeld() && state.snapshots().rules().isDeletionDue(info, guard.clockSeconds()))).toList()
                 .forEach(info -> delete(draft, info));
         boolean wanted = false;
         for (var period : SnapshotPeriod.values()) {
             expire(draft, period);
             if (!isDue(period, nowSeconds)) continue;
             makeRoom(draft, period, nowSeconds);
-            var name = period.nameAt(nowSeconds);
-            var obstacle = obstacle(SnapshotInfo.newBuilder().setName(name).setScheduled(true));
-            if (!leases.isDeleting()) obstacle.ifPresent(why -> trouble = "cannot make " + name + ": " + why);
+            var next = next(period, nowSeconds);
+            var obstacle = obstacle(next);
+            if (!leases.isDeleting()) obstacle.ifPresent(why -> trouble = "cannot make " + next.getName() + ": " + why);
             wanted |= obstacle.isEmpty();
         }
         return wanted;
@@ -236,19 +243,28 @@ final class SnapshotDesk {
     void createScheduled(DecisionDraft draft, String caveat, long nowSeconds) {
         for (var period : SnapshotPeriod.values()) {
             if (!isDue(period, nowSeconds)) continue;
-            create(draft, SnapshotInfo.newBuilder().setName(period.nameAt(nowSeconds)).setScheduled(true).setCaveat(caveat)
-                    .setCreatedSeconds(nowSeconds));
+            create(draft, next(period, nowSeconds).setCaveat(caveat).setCreatedSeconds(nowSeconds));
             expire(draft, period);
         }
     }
 
     private boolean isDue(SnapshotPeriod period, long nowSeconds) {
-        return period.kept(state.snapshots().schedule()) > 0 && !state.snapshots().hasServed(period, nowSeconds);
+        return state.snapshots().kept(period) > 0 && (!state.snapshots().hasServed(period, nowSeconds)
+                || (period == SnapshotPeriod.DAILY && state.snapshots().rules().isDailyOverdue(guard.clockSeconds())));
+    }
+
+    /// The guard needs its daily snapshot even if a clock has gone back, or somebody has taken the name. It then gets a later hour.
+    private SnapshotInfo.Builder next(SnapshotPeriod period, long nowSeconds) {
+        var name = period.nameAt(nowSeconds);
+        for (long seconds = nowSeconds; state.snapshots().named(name).isPresent(); seconds += Duration.ofHours(1).toSeconds())
+            name = period.nameOfHour(seconds);
+        return SnapshotInfo.newBuilder().setName(name).setScheduled(true);
     }
 
     /// Snapshots expire by their count and not by their age, so neither downtime nor a jump of the clock empties the list.
     private void expire(DecisionDraft draft, SnapshotPeriod period) {
-        period.expired(state.snapshots().all().toList(), state.snapshots().schedule()).forEach(info -> delete(draft, info));
+        period.expired(state.snapshots().scheduled(period), state.snapshots().schedule(), state.snapshots().guard().getDays())
+                .forEach(info -> delete(draft, info));
     }
 
     /// While there is no room for a new snapshot, those go that a working schedule would have deleted by now. The last one of a kind
@@ -259,10 +275,10 @@ final class SnapshotDesk {
         for (var info : made) {
             // The deletion that waits may make enough room.
             if (leases.isDeleting()) return;
-            boolean hasRoom = missingBlocks() <= 0 && table.count() < SNAPSHOTS_MAX;
-            if (hasRoom || period.between(info.getCreatedSeconds(), nowSeconds) < period.kept(table.schedule())) return;
+            boolean hasRoom = missingBlocks() <= 0 && hasPlace(next(period, nowSeconds));
+            if (hasRoom || period.between(info.getCreatedSeconds(), nowSeconds) < table.kept(period)) return;
             if (info.equals(made.getLast()) && table.withSizes(info).getUniqueMetadataBlocks() < missingBlocks()) return;
-            delete(draft, info);
+            if (!delete(draft, info)) return;
         }
     }
 

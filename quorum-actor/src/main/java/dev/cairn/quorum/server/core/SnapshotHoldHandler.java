@@ -4,7 +4,6 @@ import static dev.cairn.quorum.server.core.SnapshotDesk.refused;
 
 import dev.cairn.proto.RestoreHold;
 import dev.cairn.proto.RestoreHoldChange;
-import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.SnapshotHoldChange;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotsChanged;
@@ -43,14 +42,14 @@ final class SnapshotHoldHandler {
         silentTicksMax = RestoreHolds.SILENCE_MAX.dividedBy(tick);
     }
 
-    /// An operator's release also ends the holds of interrupted restores.
+    /// An operator's release also ends the holds of interrupted restores. [SnapshotGuard] decides when the operator's own hold ends.
     SnapshotsChanged change(DecisionDraft draft, SnapshotHoldChange wanted) {
         var refusal = refusal(wanted.getName(), wanted.getHeld());
         if (refusal.isPresent()) {
             return refused(refusal.get());
         }
         var snapshot = named(wanted.getName());
-        return store(draft, snapshot, wanted.getHeld(),
+        return store(draft, snapshot,
                 RestoreHolds.of(snapshot).stream().filter(hold -> wanted.getHeld() || !hold.getInterrupted()).toList());
     }
 
@@ -146,14 +145,18 @@ final class SnapshotHoldHandler {
         }
     }
 
+    void setHeldByOperator(DecisionDraft draft, SnapshotInfo snapshot, boolean held) {
+        store(draft, snapshot, held, RestoreHolds.of(snapshot));
+    }
+
     private SnapshotsChanged store(DecisionDraft draft, SnapshotInfo snapshot, List<RestoreHold> restores) {
         return store(draft, snapshot, RestoreHolds.isHeldByOperator(snapshot), restores);
     }
 
-    /// Version 0.9 reads only `held`, and takes a restore's hold for an operator's. Older ones replay the body, which changes nothing.
+    /// Version 0.9 reads only `held`, and takes a restore's hold for an operator's.
     private SnapshotsChanged store(DecisionDraft draft, SnapshotInfo snapshot, boolean byOperator, List<RestoreHold> restores) {
         if (byOperator != RestoreHolds.isHeldByOperator(snapshot) || !restores.equals(RestoreHolds.of(snapshot))) {
-            draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(state.snapshots().schedule()).setSnapshotHold(
+            draft.emit(state.snapshots().emptyEvent().setSnapshotHold(
                     SnapshotHoldChange.newBuilder().setName(snapshot.getName()).setHeld(byOperator || !restores.isEmpty())
                             .setOnlyByRestores(!byOperator && !restores.isEmpty()).addAllRestoreHolds(restores)));
             var ids = restores.stream().map(RestoreHold::getId).toList();

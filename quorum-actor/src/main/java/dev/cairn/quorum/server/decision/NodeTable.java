@@ -150,6 +150,15 @@ public final class NodeTable {
                 && !node.getHonoursSnapshotHolds());
     }
 
+    /// The slots that are not known to honour the guard of snapshots.
+    public List<SlotNode> slotsIgnoringGuard() {
+        return nodes.values().stream().filter(node -> reportedSlots.contains(SlotId.of(node)) && !node.getHonoursSnapshotGuard()).toList();
+    }
+
+    public boolean hasHeardSlots() {
+        return !reportedSlots.isEmpty();
+    }
+
     public boolean isExpelled(String nodeId) {
         return expelled.containsKey(nodeId);
     }

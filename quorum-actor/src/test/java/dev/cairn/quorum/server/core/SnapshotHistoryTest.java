@@ -169,7 +169,8 @@ class SnapshotHistoryTest {
 
     /// Runs the schedule once, and returns the names of all snapshots.
     private List<String> tick(Instant time) {
-        var desk = new SnapshotDesk(volume.state, () -> 0, leases);
+        var desk = new SnapshotDesk(volume.state, () -> 0, leases,
+                new SnapshotGuard(volume.state, new SnapshotHoldHandler(volume.state, leases::isDeleting, Duration.ofSeconds(1))));
         var draft = new DecisionDraft(volume.state);
         desk.expireLeases(draft, Duration.between(Instant.EPOCH, time).toNanos());
         if (desk.tick(draft, time.getEpochSecond())) desk.createScheduled(draft, "", time.getEpochSecond());

@@ -3,7 +3,6 @@ package dev.cairn.quorum.server.core;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.Formats;
-import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.RestoreHold;
 import dev.cairn.proto.RestoreHoldChange;
 import dev.cairn.proto.RestoreHoldChange.Outcome;
@@ -31,6 +30,7 @@ class SnapshotHoldHandlerTest {
     private ServerState state = new ScriptedMounts(1, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).build()).state;
     private SnapshotDesk desk;
     private SnapshotHoldHandler holds;
+    private SnapshotGuard guard;
     private long nowSeconds = 600;
 
     @BeforeEach
@@ -43,8 +43,9 @@ class SnapshotHoldHandlerTest {
 
     private void startServer() {
         state = ServerState.restore(state.snapshot());
-        desk = new SnapshotDesk(state, () -> 0, new SnapshotLeases(Duration.ofSeconds(1), () -> true));
         holds = new SnapshotHoldHandler(state, _ -> false, TICK);
+        guard = new SnapshotGuard(state, holds);
+        desk = new SnapshotDesk(state, () -> 0, new SnapshotLeases(Duration.ofSeconds(1), () -> true), guard);
     }
 
     private DecisionDraft draft() {
@@ -52,7 +53,7 @@ class SnapshotHoldHandlerTest {
     }
 
     private void schedule(int hourly) {
-        desk.change(draft(), ChangeSnapshots.newBuilder().setSchedule(SnapshotSchedule.newBuilder().setHourly(hourly)).build());
+        guard.setSchedule(draft(), SnapshotSchedule.newBuilder().setHourly(hourly).build(), "a", nowSeconds);
     }
 
     private static RestoreHold.Builder run(long id, int uid, String path) {
@@ -69,7 +70,7 @@ class SnapshotHoldHandlerTest {
     }
 
     private void holdAsOperator(boolean held) {
-        holds.change(draft(), SnapshotHoldChange.newBuilder().setName(HOURLY).setHeld(held).build());
+        guard.setHeld(draft(), SnapshotHoldChange.newBuilder().setName(HOURLY).setHeld(held).build(), "a", nowSeconds);
     }
 
     /// The runs that are not named stay silent for long enough to count as interrupted.
