@@ -73,6 +73,13 @@ for block in range(0, 256, 3): os.pwrite(fd, os.pread(fd, 4096, block * 4096), b
     says 0 'volume +last sound never' cairn audit "$mount/tree/"odd*
     diff <(cairn sum -r "$mount/tree") <(sha256sum "$mount"/tree/*)
     says 1 'database: OK$' cairn sum --check "$mount/database" "$mount/read"
+    for lister in 'cairn sum' 'sha256sum --tag' 'md5sum --binary' 'cairn sum --json'; do
+        { echo '# photos'; $lister "$mount/database"; } > "$mount/manifest"
+        says 1 'does not check the files that it lists; run "sha256sum --check' cairn sum --check "$mount/manifest"
+    done
+    says 0 'warning: .*manifest: is a manifest' cairn sum --check "$mount/database" "$mount/manifest"
+    says 0 'manifest: OK$' cairn sum --check -r "$mount/manifest"
+    rm "$mount/manifest"
 
     cairn snapshot create then "$mount"
     rm "$mount/unread" "$mount/tree/sparse"

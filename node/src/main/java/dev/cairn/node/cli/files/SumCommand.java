@@ -5,6 +5,7 @@ import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.admin.FileDigest;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
+import dev.cairn.node.config.Advice;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.FileSum;
 import dev.cairn.proto.StatMore;
@@ -12,19 +13,39 @@ import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.HexFormat;
+import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
 @Command(name = "sum",
         description = {"Prints the SHA-256 of files, in the format of sha256sum.", "",
             "It reads a file only when the volume does not know the sum of its current contents. Scrubs, tier agents and this "
-            + "command record sums. Exits with 1 when a file cannot be read or fails the check."})
+            + "command record sums. Exits with 1 when a file cannot be read or fails the check.", "",
+            "Unlike sha256sum, --check takes the files themselves and no manifest. It refuses if it is given only manifests, unless "
+            + "-r or --json is given too. To check the files that a manifest lists, run sha256sum --check."})
 final class SumCommand extends EachFileCommand {
     private static final String CHANGED = "changed while it was read";
     private static final AdminRequest STAT = AdminRequest.newBuilder().setStatMore(StatMore.newBuilder().setSha256(true)).build();
 
     @Option(names = {"-c", "--check"}, description = "Read every file, also offline ones, and compare it with its recorded sum.")
     boolean check;
+
+    @Override
+    public void run() {
+        var manifests = check ? files.stream().filter(file -> SumManifest.isOne(located(file))).toList() : List.<Path>of();
+        // Whoever knows sha256sum would take a success for proof of the listed files. That program has neither of these options.
+        if (manifests.size() == files.size() && !recursive && !json) {
+            manifests.forEach(file -> fail(file, notChecked(file) + "; add -r to check the manifest's own bytes"));
+            return;
+        }
+        manifests.forEach(file -> progress().warn(file + ": " + notChecked(file)));
+        super.run();
+    }
+
+    private static String notChecked(Path manifest) {
+        return "is a manifest, and this command does not check the files that it lists; run \"sha256sum --check %s\" for those"
+                .formatted(Advice.quote(manifest));
+    }
 
     @Override
     void visit(Path file) {
