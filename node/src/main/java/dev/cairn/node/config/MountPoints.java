@@ -55,8 +55,9 @@ public record MountPoints(Path dir) {
             FileTree.replace(diskFile(file), file.getFileName() + ".new", FileNames.bytes(disk));
         }
         for (var other : files()) {
-            if (read(other).filter(entry -> Files.notExists(entry.state.dir()) && mounted.at(entry.mountPoint).isEmpty()
-                    && Files.notExists(entry.mountPoint)).isPresent() && !lacksDisk(other, mounted)) {
+            // The state directory comes last, because its disk may hang.
+            if (read(other).filter(entry -> mounted.at(entry.mountPoint).isEmpty() && Files.notExists(entry.mountPoint)
+                    && Files.notExists(entry.state.dir())).isPresent() && !lacksDisk(other, mounted)) {
                 Files.deleteIfExists(other);
                 Files.deleteIfExists(diskFile(other));
             }

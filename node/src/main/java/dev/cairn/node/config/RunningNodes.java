@@ -2,12 +2,14 @@ package dev.cairn.node.config;
 
 import dev.cairn.linux.FileNames;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -69,24 +71,48 @@ public record RunningNodes(Path dir) {
     }
 
     /// State directories of nodes that live; links to others are removed.
-    public List<StateDirectory> list() throws IOException {
-        var alive = new ArrayList<StateDirectory>();
-        if (!Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS) || !ThisUser.owns(dir)) return alive;
+    public List<StateDirectory> list(NodeInquiry inquiry) throws IOException {
+        var links = links();
+        return inquiry.ask(List.copyOf(links.keySet()), state -> Optional.ofNullable(isAlive(state, links.get(state)) ? state : null));
+    }
+
+    /// The nodes whose processes have been killed and are still there. No state directory is read.
+    public List<StateDirectory> killed() throws IOException {
+        return links().entrySet().stream().filter(link -> StateDirectory.isZombie(processOf(link.getValue()))).map(Map.Entry::getKey).toList();
+    }
+
+    private static Path processOf(Path link) {
+        return Path.of("/proc").resolve(link.getFileName());
+    }
+
+    private static boolean isAlive(StateDirectory state, Path link) throws IOException {
+        try {
+            // A disk that fails must not pass for a node that has ended.
+            Files.readAttributes(state.nodeLock(), BasicFileAttributes.class);
+            if (state.nodeAlive()) return true;
+        } catch (NoSuchFileException _) {
+            // A node in another mount namespace has a state directory that this process may not see.
+            if (!Files.isDirectory(state.dir()) && Files.exists(processOf(link))) return false;
+        } catch (IOException | UncheckedIOException e) {
+            if (Files.exists(processOf(link))) throw e;
+        }
+        Files.deleteIfExists(link);
+        return false;
+    }
+
+    private Map<StateDirectory, Path> links() throws IOException {
+        var found = new LinkedHashMap<StateDirectory, Path>();
+        if (!Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS) || !ThisUser.owns(dir)) return found;
         try (var links = Files.newDirectoryStream(dir)) {
             for (var link : links) {
-                if (!Files.isSymbolicLink(link)) continue;
                 try {
-                    var state = new StateDirectory(Files.readSymbolicLink(link));
-                    if (Files.isDirectory(state.dir()) && state.nodeAlive()) alive.add(state);
-                    // A node in another mount namespace has a state directory that this process may not see.
-                    else if (Files.isDirectory(state.dir()) || Files.notExists(Path.of("/proc").resolve(link.getFileName())))
-                        Files.deleteIfExists(link);
+                    if (Files.isSymbolicLink(link)) found.put(new StateDirectory(Files.readSymbolicLink(link)), link);
                 } catch (NoSuchFileException endedJustNow) {
                     // It has removed its link itself, or another command has.
                 }
             }
         }
-        if (!dir.endsWith(MEMBERS)) alive.addAll(members().list());
-        return alive;
+        if (!dir.endsWith(MEMBERS)) found.putAll(members().links());
+        return found;
     }
 }

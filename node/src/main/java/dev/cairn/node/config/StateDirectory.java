@@ -24,6 +24,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
 
 /// What one node keeps between its starts, and how other processes find it while it runs.
@@ -33,6 +34,8 @@ public record StateDirectory(Path dir) {
     private static final Pattern SERVICE = Pattern.compile("/etc/cairn/([\\w.-]+)\\.conf");
     private static final SecureRandom RANDOM = new SecureRandom();
     private static final HexFormat HEX = HexFormat.of();
+    /// A monitor for each lock file, so that a disk that hangs holds up only those who look at its files.
+    private static final Map<Path, Object> TURNS = new ConcurrentHashMap<>();
 
     /// A running node: where it is to be asked. `http` is host:port.
     public record Running(long pid, String http, String token) {}
@@ -278,14 +281,17 @@ public record StateDirectory(Path dir) {
     }
 
     /// Two commands that look at once must not take each other for a node: processes share the lock, and threads take turns.
-    private static synchronized boolean isLocked(Path file) {
+    /// The file is opened only for reading, because its file system may be frozen, or have become read-only after an error.
+    private static boolean isLocked(Path file) {
         if (!Files.exists(file)) return false;
-        try (var channel = FileChannel.open(file, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
-            try (var lock = channel.tryLock(0, Long.MAX_VALUE, true)) {
-                return lock == null;
-            } catch (OverlappingFileLockException heldByThisProcess) {
-                return true;
+        try {
+            synchronized (TURNS.computeIfAbsent(file.toRealPath(), _ -> new Object())) {
+                try (var channel = FileChannel.open(file); var lock = channel.tryLock(0, Long.MAX_VALUE, true)) {
+                    return lock == null;
+                }
             }
+        } catch (OverlappingFileLockException heldByThisProcess) {
+            return true;
         } catch (NoSuchFileException deletedJustNow) {
             return false;
         } catch (IOException e) {
@@ -295,8 +301,12 @@ public record StateDirectory(Path dir) {
 
     /// Whether its node was killed and cannot end: it was telling the kernel to drop a page, and whoever has that page locked waits for the node.
     public boolean killedNodeHangs() {
-        return running().map(node -> ProcFiles.text(Path.of("/proc/" + node.pid() + "/stat")))
-                .filter(stat -> stat.startsWith("Z", stat.lastIndexOf(')') + 2)).isPresent();
+        return running().filter(node -> isZombie(Path.of("/proc/" + node.pid()))).isPresent();
+    }
+
+    static boolean isZombie(Path process) {
+        var stat = ProcFiles.text(process.resolve("stat"));
+        return stat.startsWith("Z", stat.lastIndexOf(')') + 2);
     }
 
     /// The node that runs here, once it answers.
@@ -308,7 +318,7 @@ public record StateDirectory(Path dir) {
         } catch (NoSuchFileException notYet) {
             return Optional.empty();
         } catch (IOException e) {
-            throw new IllegalStateException("cannot parse " + dir.resolve("running.json") + ": " + e.getMessage(), e);
+            throw new UncheckedIOException("cannot read " + runningFile(), e);
         }
     }
 

@@ -1,6 +1,7 @@
 package dev.cairn.node.config;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.fail;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -81,17 +82,18 @@ class StateDirectoryTest {
     @Test
     void running_nodes_are_listed_and_dead_ones_forgotten() throws Exception {
         var nodes = new RunningNodes(dir.resolve("run"));
-        assertThat(nodes.list()).isEmpty();
+        var inquiry = new NodeInquiry((_, why) -> fail(why));
+        assertThat(nodes.list(inquiry)).isEmpty();
         var alive = new StateDirectory(Files.createDirectory(dir.resolve("alive")));
         var dead = new StateDirectory(Files.createDirectory(dir.resolve("dead")));
         nodes.register(1, alive.dir());
         nodes.register(1, alive.dir());
         nodes.register(2, dead.dir());
         try (var _ = alive.lock().orElseThrow()) {
-            assertThat(nodes.list()).extracting(StateDirectory::dir).containsExactly(alive.dir());
+            assertThat(nodes.list(inquiry)).extracting(StateDirectory::dir).containsExactly(alive.dir());
         }
         nodes.deregister(1);
-        assertThat(nodes.list()).isEmpty();
+        assertThat(nodes.list(inquiry)).isEmpty();
         try (var left = Files.list(dir.resolve("run"))) {
             assertThat(left).isEmpty();
         }

@@ -41,7 +41,7 @@ final class DownCommand extends StateCommand {
         var state = state();
         if (!state.exists()) throw new CommandFailure("there is no volume in " + state.dir(), null, Cairn.NOT_RUNNING);
         var mounts = NodeConfig.load(state.config()).mounts().stream().map(NodeConfig.Mount::dir).toList();
-        StaleMounts.release(environment(), progress());
+        StaleMounts.release(environment(), mounts, progress());
         if (notAtBoot) new BootSetup(this).disable();
         if (!state.nodeAlive()) {
             BootUnit.settle(state);

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.config.RunningNodes;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
 import java.io.IOException;
@@ -12,6 +13,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Optional;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -100,22 +102,23 @@ final class FenceCommand extends Cairn.Subcommand {
 
     /// Prefers a node that has heard from the server just now.
     private List<Node> oneNodeOfEachVolume() throws IOException {
-        var answering = new ArrayList<Node>();
-        for (var state : dir == null ? RunningNodes.of(environment().variables()).list()
-                : List.of(NodeClient.stateAt(environment(), environment().absolute(dir)))) {
-            try {
-                var client = state.running().map(NodeClient::new);
-                if (client.isPresent()) {
-                    answering.add(new Node(client.get(), client.get().status().report()));
-                }
-            } catch (IOException _) {
-                // This may be the very node that is in the way.
-            }
-        }
+        var inquiry = NodeClient.inquiry(environment());
+        var answering = new ArrayList<>(inquiry.ask(dir == null ? RunningNodes.of(environment().variables()).list(inquiry)
+                : List.of(NodeClient.stateAt(environment(), environment().absolute(dir))), FenceCommand::answering));
         answering.removeIf(node -> node.report.getFsid().isEmpty() || (fsid != null && !fsid.equals(node.report.getFsid())));
         answering.sort(Comparator.comparing(node -> node.report.getVolumeMountsCount() == 0));
         var byVolume = new LinkedHashMap<String, Node>();
         answering.forEach(node -> byVolume.putIfAbsent(node.report.getFsid(), node));
         return List.copyOf(byVolume.values());
+    }
+
+    private static Optional<Node> answering(StateDirectory state) {
+        var client = state.running().map(NodeClient::new);
+        try {
+            return client.isEmpty() ? Optional.empty() : Optional.of(new Node(client.get(), client.get().status().report()));
+        } catch (IOException _) {
+            // This may be the very node that is in the way.
+            return Optional.empty();
+        }
     }
 }

@@ -52,7 +52,7 @@ final class MountCommand extends Cairn.Subcommand {
         var dir = environment().absolute(dirArgument);
         var parsed = parsed(() -> MountArguments.parse(source, options, dir, environment()));
         var retry = parsed(() -> MountArguments.retry(options, ProcFiles.text(Path.of("/proc/self/cgroup"))));
-        StaleMounts.release(environment(), progress());
+        StaleMounts.release(environment(), List.of(dir), progress());
         StaleMounts.detach(dir, progress());
         if (!Files.isDirectory(dir)) throw new CommandFailure(dir + " is not a directory: make it first");
         MountTable.read().at(dir).filter(other -> !other.isAutofs()).ifPresent(other -> {

@@ -7,6 +7,7 @@ import dev.cairn.node.cli.CommandHistory;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.config.MountPoints;
 import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.NodeInquiry;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
@@ -55,31 +56,45 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
 
     /// The node of this user that serves the mount at `dir`.
     static Optional<StateDirectory> serving(Environment environment, Path dir) throws IOException {
-        return serving(environment, dir::equals);
+        return serving(environment, inquiry(environment), List.of(dir), dir::equals);
+    }
+
+    /// For a command that goes on without the nodes that it cannot examine.
+    static NodeInquiry inquiry(Environment environment) {
+        return new NodeInquiry((_, why) -> environment.err().println("cairn: warning: " + why));
     }
 
     /// The node of this user that serves the mount which `path` is in.
     static Optional<StateDirectory> servingAround(Environment environment, Path path) throws IOException {
         var table = MountTable.read();
-        var around = serving(environment, mount -> path.startsWith(mount) || table.sameFileSystem(mount).stream().anyMatch(bound -> path.startsWith(bound.dir())));
-        return around.isPresent() ? around : at(environment, path).filter(StateDirectory::nodeAlive);
+        var likely = table.containing(path).stream().flatMap(mount -> table.sameFileSystem(mount.dir()).stream())
+                .filter(MountTable.Entry::isCairn).map(MountTable.Entry::dir).toList();
+        var inquiry = inquiry(environment);
+        var around = serving(environment, inquiry, likely,
+                mount -> path.startsWith(mount) || table.sameFileSystem(mount).stream().anyMatch(bound -> path.startsWith(bound.dir())));
+        return around.isPresent() ? around : at(environment, inquiry, path).filter(StateDirectory::nodeAlive);
     }
 
     /// The node of this user whose mount point, or a bind mount of it, is `dir`. The node may be starting, hanging or stopped, and the
     /// mount is asked nothing.
-    private static Optional<StateDirectory> at(Environment environment, Path dir) throws IOException {
+    private static Optional<StateDirectory> at(Environment environment, NodeInquiry inquiry, Path dir) throws IOException {
         var real = MountPoints.withoutLinks(dir);
         var table = MountTable.read();
         var same = Stream.concat(Stream.of(dir, real),
                 table.sameFileSystem(real).stream().filter(MountTable.Entry::isCairn).map(MountTable.Entry::dir)).toList();
         Predicate<Path> isMeant = mount -> same.contains(mount) || same.contains(MountPoints.withoutLinks(mount));
-        var answering = serving(environment, isMeant);
+        var answering = serving(environment, inquiry, same, isMeant);
         if (answering.isPresent()) return answering;
-        var others = new ArrayList<StateDirectory>();
-        for (var mount : same) MountPoints.of(environment.variables()).find(mount).map(MountPoints.Entry::state).ifPresent(others::add);
-        others.addAll(RunningNodes.of(environment.variables()).list());
-        return others.stream().distinct().filter(state -> configuredMounts(state).anyMatch(isMeant))
-                .min(Comparator.comparing(state -> !state.nodeAlive()));
+        var others = lastAt(environment, same);
+        others.addAll(RunningNodes.of(environment.variables()).list(inquiry));
+        var configured = inquiry.ask(others, node -> Optional.of(node).filter(_ -> configuredMounts(node).anyMatch(isMeant)));
+        return configured.stream().min(Comparator.comparing(state -> !state.nodeAlive()));
+    }
+
+    private static List<StateDirectory> lastAt(Environment environment, List<Path> mounts) throws IOException {
+        var nodes = new ArrayList<StateDirectory>();
+        for (var mount : mounts) MountPoints.of(environment.variables()).find(mount).map(MountPoints.Entry::state).ifPresent(nodes::add);
+        return nodes;
     }
 
     private static Stream<Path> configuredMounts(StateDirectory state) {
@@ -92,7 +107,7 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
 
     /// As [#at], and fails if there is none.
     static StateDirectory stateAt(Environment environment, Path dir) throws IOException {
-        var found = at(environment, dir);
+        var found = at(environment, inquiry(environment), dir);
         if (found.isPresent()) return found.get();
         var mounted = MountTable.read();
         var missing = MountPoints.of(environment.variables()).find(dir).map(MountPoints.Entry::state)
@@ -123,11 +138,14 @@ record NodeClient(StateDirectory.Running node, Optional<Path> readOnlyMount) {
                 + "put \"docker exec NAME\" before the command";
     }
 
-    private static Optional<StateDirectory> serving(Environment environment, Predicate<Path> mount) throws IOException {
-        for (var node : RunningNodes.of(environment.variables()).list()) {
-            if (mountsOf(node, 1).stream().anyMatch(mount)) return Optional.of(node);
-        }
-        return Optional.empty();
+    /// @param likely mount points whose last nodes are asked first. As a rule, no other volume's node is then waited for
+    private static Optional<StateDirectory> serving(Environment environment, NodeInquiry inquiry, List<Path> likely, Predicate<Path> mount)
+            throws IOException {
+        NodeInquiry.Question<StateDirectory> serves = node -> Optional.ofNullable(mountsOf(node, 1).stream().anyMatch(mount) ? node : null);
+        var last = lastAt(environment, likely);
+        var found = inquiry.ask(last, serves).stream().findFirst();
+        return found.isPresent() ? found : inquiry.ask(RunningNodes.of(environment.variables()).list(inquiry).stream()
+                .filter(node -> !last.contains(node)).toList(), serves).stream().findFirst();
     }
 
     /// None for a node that hangs, is ending, or has a network of its own: commands for other nodes work all the same.

@@ -11,11 +11,14 @@ import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
 import dev.cairn.util.Threads;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
@@ -28,15 +31,32 @@ final class StaleMounts {
     /// Ends killed nodes that hang without a watchdog.
     /// Their devices and ports are free then, and who waited for them gets an error. Only root can do that;
     /// others are told what root has to do.
-    static void release(Environment environment, Progress progress) throws IOException {
+    ///
+    /// @param own the mount points that the command is about. A node with other ones gets less time, and does not fail the command
+    static void release(Environment environment, List<Path> own, Progress progress) throws IOException {
         // Without a configuration in its state directory it was started by `cairn node` of Cairn 0.2, and will be again.
         // The configuration of a healthy node is not read: it may be of a newer version, or be edited just now.
-        for (var state : RunningNodes.of(environment.variables()).list())
-            if (state.exists() && state.killedNodeHangs()) release(environment, state, NodeConfig.load(state.config()).mounts(), progress);
+        var hanging = NodeClient.inquiry(environment).ask(RunningNodes.of(environment.variables()).killed(), state ->
+                Optional.of(state).filter(_ -> state.exists() && state.killedNodeHangs())
+                        .map(_ -> Map.entry(state, NodeConfig.load(state.config()).mounts())));
+        for (var node : hanging) {
+            boolean isOwn = node.getValue().stream().map(NodeConfig.Mount::dir).anyMatch(own::contains);
+            try {
+                release(environment, node.getKey(), node.getValue(), isOwn ? ENDS_WITHIN : WATCHDOG_WITHIN, progress);
+            } catch (CommandFailure | UncheckedIOException e) {
+                if (isOwn) throw e;
+                progress.warn(e.getMessage());
+            }
+        }
     }
 
     /// The same for one node, if it hangs.
     static void release(Environment environment, StateDirectory state, List<NodeConfig.Mount> mounts, Progress progress) {
+        release(environment, state, mounts, ENDS_WITHIN, progress);
+    }
+
+    private static void release(Environment environment, StateDirectory state, List<NodeConfig.Mount> mounts, Duration within,
+            Progress progress) {
         if (!state.killedNodeHangs()) return;
         // The watchdog kills the gateways before it aborts the mount. After an earlier abort, they would send their clients errors.
         if (progress.await(WATCHDOG_WITHIN, () -> "waiting for the killed node to end", () -> !state.nodeAlive())) return;
@@ -45,8 +65,8 @@ final class StaleMounts {
             return;
         }
         for (var mount : mounts) MountCalls.umount2(mount.dir().toString(), MountCalls.MNT_FORCE);
-        if (!progress.await(ENDS_WITHIN, () -> "waiting for the killed node to end", () -> !state.nodeAlive()))
-            throw new CommandFailure("the killed node of " + state.dir() + " has not ended within " + ENDS_WITHIN.toSeconds() + " s; the kernel's log may say why");
+        if (!progress.await(within, () -> "waiting for the killed node to end", () -> !state.nodeAlive()))
+            throw new CommandFailure("the killed node of " + state.dir() + " has not ended within " + within.toSeconds() + " s; the kernel's log may say why");
     }
 
     /// Takes a dead mount away; false when there is none. One that answers is left alone, as is one that does not answer

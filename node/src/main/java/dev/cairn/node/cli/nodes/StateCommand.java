@@ -16,6 +16,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import picocli.CommandLine.Option;
 
 /// A command about the volume of one state directory.
@@ -60,9 +61,11 @@ abstract class StateCommand extends Cairn.Subcommand {
 
     /// @param named the state directory that the user has named, or null
     static List<Path> journals(Environment environment, StateDirectory named, String fsid) {
-        var journals = new ArrayList<Path>(List.of((named != null ? named : new StateDirectory(environment.defaultState())).journal()));
+        if (named != null) return List.of(named.journal());
+        var journals = new ArrayList<>(NodeClient.inquiry(environment).ask(List.of(new StateDirectory(environment.defaultState())),
+                usual -> Optional.of(usual.journal()).filter(_ -> mayBelongTo(usual, fsid))));
         var mounted = environment.volumeState(fsid);
-        if (named != null || !Files.isDirectory(mounted)) return journals;
+        if (!Files.isDirectory(mounted)) return journals;
         journals.add(new StateDirectory(mounted).journal());
         try (var slots = Files.newDirectoryStream(mounted, "slot-*")) {
             slots.forEach(slot -> journals.add(new StateDirectory(slot).journal()));
@@ -70,6 +73,15 @@ abstract class StateCommand extends Cairn.Subcommand {
             throw new CommandFailure("cannot look for the volume's journal: " + e, e);
         }
         return journals;
+    }
+
+    /// Damage in another volume's journal must not stop the command.
+    private static boolean mayBelongTo(StateDirectory state, String fsid) {
+        try {
+            return state.secret().fsidText().equals(fsid);
+        } catch (IOException _) {
+            return true;    // a volume of format 1 has no secret
+        }
     }
 
     /// A running node records its orders itself. Devices that are named without --state may belong to another volume than the default one.

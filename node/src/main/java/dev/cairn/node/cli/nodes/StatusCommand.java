@@ -3,7 +3,9 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.Progress;
+import dev.cairn.node.config.Advice;
 import dev.cairn.node.config.MountPoints;
+import dev.cairn.node.config.NodeInquiry;
 import dev.cairn.node.config.RunningNodes;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.config.ThisUser;
@@ -16,6 +18,7 @@ import dev.cairn.proto.NodeReport;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -46,30 +49,51 @@ final class StatusCommand extends StateCommand.Printing {
     public void run() throws IOException {
         if (all && brief) throw usage("want --all or --brief, not both");
         chooseNodeAt(dir);
-        var running = stateOption == null ? RunningNodes.of(environment().variables()).list() : List.<StateDirectory>of();
-        var nodes = running.isEmpty() ? stoppedNodes() : Stream.concat(running.stream(), killedNodes()).distinct().toList();
-        for (var node : nodes) {
-            if (!json && !check && node != nodes.getFirst()) print("");
-            look(node, running.isEmpty() ? Cairn.NOT_RUNNING : Cairn.FAILED);
+        if (stateOption != null) {
+            look(state(), Cairn.NOT_RUNNING);
+            return;
+        }
+        var unreadable = new LinkedHashMap<StateDirectory, String>();
+        var inquiry = new NodeInquiry(unreadable::put);
+        var running = inquiry.ask(RunningNodes.of(environment().variables()).list(inquiry), StatusCommand::readable);
+        boolean noneRuns = running.isEmpty() && unreadable.isEmpty();
+        var nodes = noneRuns ? stoppedNodes(inquiry) : Stream.concat(running.stream(), killedNodes(inquiry).stream()).toList();
+        var all = Stream.concat(nodes.stream(), unreadable.keySet().stream()).distinct().toList();
+        for (var node : all) {
+            if (!json && !check && node != all.getFirst()) print("");
+            if (!unreadable.containsKey(node)) look(node, noneRuns ? Cairn.NOT_RUNNING : Cairn.FAILED);
+            else problem(node, new Condition(Condition.Name.NOT_ANSWERING, unreadable.get(node),
+                    "repair that directory or its disk; if the disk is dead, see docs/operations/recovery.md"), Advice.NONE, List.of(), Cairn.FAILED);
         }
     }
 
+    /// Fails where [#look] would.
+    private static Optional<StateDirectory> readable(StateDirectory state) {
+        var _ = state.running();
+        return Optional.of(state);
+    }
+
     /// Nodes that run must not hide one whose programs get errors from its dead mount.
-    private Stream<StateDirectory> killedNodes() throws IOException {
+    private List<StateDirectory> killedNodes(NodeInquiry inquiry) throws IOException {
         var mounted = MountTable.read();
-        return MountPoints.of(environment().variables()).list().stream()
-                .filter(entry -> mounted.cairnAt(entry.mountPoint()) && entry.state().exists() && !entry.state().nodeAlive())
-                .filter(entry -> StaleMounts.dead(entry.mountPoint())).map(MountPoints.Entry::state);
+        var known = MountPoints.of(environment().variables()).list().stream().filter(entry -> mounted.cairnAt(entry.mountPoint())).toList();
+        var ended = inquiry.ask(states(known), state -> Optional.of(state).filter(_ -> state.exists() && !state.nodeAlive()));
+        return states(known.stream().filter(entry -> ended.contains(entry.state()) && StaleMounts.dead(entry.mountPoint())).toList());
     }
 
     /// The nodes that have left a dead mount. Without any, the usual volume, or else those that this user has mounted before.
-    private List<StateDirectory> stoppedNodes() throws IOException {
-        if (stateOption != null) return List.of(state());
-        var known = MountPoints.of(environment().variables()).list().stream().filter(entry -> entry.state().exists()).toList();
+    private List<StateDirectory> stoppedNodes(NodeInquiry inquiry) throws IOException {
+        var remembered = MountPoints.of(environment().variables()).list();
+        var existing = inquiry.ask(states(remembered), state -> state.exists() ? readable(state) : Optional.empty());
+        var known = remembered.stream().filter(entry -> existing.contains(entry.state())).toList();
         var mounted = MountTable.read();
         var dead = known.stream().filter(entry -> mounted.cairnAt(entry.mountPoint())).toList();
         if (dead.isEmpty() && (known.isEmpty() || state().exists())) return List.of(state());
-        return (dead.isEmpty() ? known : dead).stream().map(MountPoints.Entry::state).distinct().toList();
+        return states(dead.isEmpty() ? known : dead);
+    }
+
+    private static List<StateDirectory> states(List<MountPoints.Entry> entries) {
+        return entries.stream().map(MountPoints.Entry::state).toList();
     }
 
     private void look(StateDirectory state, int codeIfStopped) {
@@ -129,9 +153,12 @@ final class StatusCommand extends StateCommand.Printing {
     }
 
     private void problem(StateDirectory state, Condition condition, int code) {
-        var advice = adviceFor(state);
         // The node may not answer because the disk of its state directory hangs, so its file is read only for somebody who looks.
         var events = state.exists() && (json ? allEvents : eventsShown() > 0) ? new EventLog(state).events() : List.<ClusterEvent>of();
+        problem(state, condition, adviceFor(state), events, code);
+    }
+
+    private void problem(StateDirectory state, Condition condition, Advice advice, List<ClusterEvent> events, int code) {
         if (json) {
             json(advice.complete(condition.addTo(NodeReport.newBuilder().setState(state.dir().toString()).addAllEvents(events))));
         } else {

@@ -55,9 +55,9 @@ final class TopCommand extends StateCommand.Printing {
             throw usage("--interval: want 1 to " + INTERVAL_SECONDS_MAX + " seconds");
         }
         chooseNodeAt(dir);
-        var running = RunningNodes.of(environment().variables()).list();
-        if (stateOption == null && running.size() == 1) {
-            stateOption = running.getFirst().dir();
+        if (stateOption == null) {
+            var running = RunningNodes.of(environment().variables()).list(NodeClient.inquiry(environment()));
+            stateOption = running.size() == 1 ? running.getFirst().dir() : null;
         }
         var version = node().status().report().getVersion();
         if (version.matches("0\\.[0-8]\\..*")) {

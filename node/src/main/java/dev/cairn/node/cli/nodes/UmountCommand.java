@@ -87,16 +87,20 @@ final class UmountCommand extends Cairn.Subcommand {
 
     /// Stops the node of a `cairn mount` that still waits for other slots. Returns false when there is none.
     private boolean stopWaitingNode(Path dir, Duration within) throws IOException {
-        for (var node : RunningNodes.of(environment().variables()).list()) {
+        var inquiry = NodeClient.inquiry(environment());
+        for (var node : inquiry.ask(RunningNodes.of(environment().variables()).list(inquiry),
+                one -> Optional.of(one).filter(_ -> one.exists() && endsWithMount(NodeConfig.load(one.config()), dir)))) {
             var running = node.running();
-            if (running.isEmpty() || !node.exists()) continue;
-            var config = NodeConfig.load(node.config());
-            if (!config.stopWhenUnmounted() || config.mounts().stream().noneMatch(mount -> mount.dir().equals(dir))) continue;
+            if (running.isEmpty()) continue;
             new NodeClient(running.get()).stop(lazy, within);
             if (!progress().await(within, () -> "waiting for the node to exit", () -> !node.nodeAlive()))
                 throw new CommandFailure("the node that was about to mount " + dir + " is still stopping, see " + node.log());
             return true;
         }
         return false;
+    }
+
+    private static boolean endsWithMount(NodeConfig config, Path dir) {
+        return config.stopWhenUnmounted() && config.mounts().stream().anyMatch(mount -> mount.dir().equals(dir));
     }
 }

@@ -304,7 +304,8 @@ final class UpCommand extends StateCommand {
         var process = new NodeProcess(environment(), state, progress());
         boolean copy = Relocation.isCopy(state.config());
         var config = Relocation.settle(state.config(), this);
-        StaleMounts.release(environment(), progress());
+        StaleMounts.release(environment(), Stream.concat(Stream.of(dir), config.mounts().stream().map(NodeConfig.Mount::dir)).toList(),
+                progress());
         if (!state.nodeAlive()) {
             state.howToStartService().ifPresent(how -> {
                 throw new CommandFailure("the node in " + state.dir() + " has a configuration file of its own: " + how);
