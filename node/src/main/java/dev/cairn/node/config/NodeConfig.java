@@ -118,7 +118,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         @Override
         public Devices pair() throws IOException {
             throw new IOException("each machine of this volume has a label of its own, so this needs running nodes: start them with "
-                    + "'cairn up --state STATE DIR', where --listen gives another address, and name the mount");
+                    + "'cairn up --state STATE DIR', where --move gives the slots other addresses, and name the mount");
         }
     }
 

@@ -72,7 +72,7 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
         this.labels = labels;
         var file = new MemberFile(node.state);
         new HistoryFile(node.state).requireStartable(Set.of());
-        file.requireAddress();
+        file.requireAddress(read());
         member = file.read();
         slot = MemberFile.slot(member, read());
         MemberFile.requireFreePorts(member, slot);
@@ -139,7 +139,7 @@ public final class OwnedDevices extends NodeDevices implements DeviceSizes, Slot
 
     @Override
     public void requireRestartable() throws IOException {
-        new MemberFile(node.state).requireAddress();
+        new MemberFile(node.state).requireAddress(read());
     }
 
     @Override

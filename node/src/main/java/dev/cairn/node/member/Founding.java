@@ -212,8 +212,9 @@ public record Founding(StateDirectory state) {
     /// Gives the only slot another address, and perhaps more disks.
     public void move(QuorumSlot address, List<Path> more, Permission permission) throws IOException {
         var label = label();
-        if (label.slots().all().size() > 1 || MemberFile.slot(new MemberFile(state).read(), label.slots()).isEmpty()) {
-            throw new IOException("a machine of a cluster gets another address by joining again: add --join with a token from another one");
+        var member = new MemberFile(state).read();
+        if (label.slots().all().size() > 1 || MemberFile.slot(member, label.slots()).isEmpty()) {
+            throw new IOException("the cluster has to learn of a new address: " + Readdressing.advice(label.slots(), member));
         }
         var heard = new StoredReplica(heard(label), Instant.now(), false);
         addDisks(more, permission);

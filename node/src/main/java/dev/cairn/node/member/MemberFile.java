@@ -38,13 +38,13 @@ public record MemberFile(StateDirectory state) {
     }
 
     /// At a boot the address may come after the node.
-    public void requireAddress() throws IOException {
-        var address = read().getAddress();
-        var failure = HostPort.bindFailure(address, 0);
+    public void requireAddress(SlotTable slots) throws IOException {
+        var member = read();
+        var failure = HostPort.bindFailure(member.getAddress(), 0);
         if (failure.isPresent()) {
-            throw new IOException(("this machine does not have its address %s (%s); bring up its network, or give it another address "
-                    + "with 'cairn up --state STATE --listen ADDR DIR', and add --join with a new token if the cluster has other machines")
-                    .formatted(address, failure.get()));
+            throw new IOException("this machine does not have its address %s (%s); bring up its network, or give it another address%s"
+                    .formatted(member.getAddress(), failure.get(), slots.all().size() == 1 && slot(member, slots).isPresent()
+                            ? " with 'cairn up --state STATE --listen ADDR DIR'" : ": " + Readdressing.advice(slots, member)));
         }
     }
 

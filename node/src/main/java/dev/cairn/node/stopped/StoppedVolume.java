@@ -53,6 +53,16 @@ public final class StoppedVolume {
     public static List<QuorumSlot> move(NodeConfig.Devices volume, List<QuorumSlot> wanted) throws IOException {
         try (var devices = open(volume)) {
             var slots = devices.label().slots();
+            var moved = moved(slots, wanted);
+            requireSilent(slots);
+            devices.move(moved.all());
+            return devices.label().slots().all();
+        }
+    }
+
+    /// The table with the addresses that an operator has given for some of its slots.
+    public static SlotTable moved(SlotTable slots, List<QuorumSlot> wanted) throws IOException {
+        try {
             var moved = new ArrayList<QuorumSlot>();
             for (var slot : SlotTable.of(wanted).all()) {
                 var old = slots.slot(slot.nr())
@@ -62,9 +72,7 @@ public final class StoppedVolume {
             if (slots.at(moved).all().stream().map(QuorumSlot::isLoopback).distinct().count() > 1) {
                 throw new IOException("other machines cannot reach a slot at a loopback address; move all slots in one command");
             }
-            requireSilent(slots);
-            devices.move(moved);
-            return devices.label().slots().all();
+            return slots.at(moved);
         } catch (IllegalArgumentException e) {
             throw new IOException(e.getMessage(), e);
         }

@@ -94,8 +94,11 @@ public final class RemoteQuorum implements ServerAccess {
 
     private synchronized void heard(NodeService.Description said) {
         waitsFor = said.waitsFor();
-        if (said.label().slots().version() <= slots.version()) return;
-        slots = said.label().slots();
+        var told = said.label().slots();
+        // Slots that move keep their version. Only a client follows them, because the other nodes have a label that the operator changes.
+        boolean moved = !hosts.isEmpty() && told.version() == slots.version() && !told.equals(slots);
+        if (told.version() <= slots.version() && !moved) return;
+        slots = told;
         client.use(links());
         blocks.use(links());
         followers.forEach(follower -> follower.accept(slots));

@@ -109,12 +109,12 @@ final class PeerGate implements ServerInterceptor {
 
         private boolean admits(Q request) {
             return switch (request) {
-                case AppendEntriesRequestProto append -> follows(append.getLeaderTerm());
-                case InstallSnapshotRequestProto image -> follows(image.getLeaderTerm());
+                case AppendEntriesRequestProto append -> peer.isMeant(append.getServerRequest()) && follows(append.getLeaderTerm());
+                case InstallSnapshotRequestProto image -> peer.isMeant(image.getServerRequest()) && follows(image.getLeaderTerm());
                 // A pre-vote names the term before the one that it asks about.
-                case RequestVoteRequestProto vote -> Survey.isQuestion(vote)
+                case RequestVoteRequestProto vote -> peer.isMeant(vote.getServerRequest()) && (Survey.isQuestion(vote)
                         || core.mayVote(vote.getCandidateTerm() + (vote.getPreVote() ? 1 : 0),
-                                Survey.position(vote.getCandidateLastEntry()));
+                                Survey.position(vote.getCandidateLastEntry())));
                 default -> core.mayStandForElection();
             };
         }

@@ -11,9 +11,10 @@ import java.util.zip.CheckedOutputStream;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.RaftPeer;
 
-/// Makes a slot's Raft files follow the labels after `cairn quorum move`. Ratis takes its peers' addresses from the configuration
-/// entries of its log, and can change them only with a majority, which it cannot reach at the old addresses. So each slot rewrites
-/// the addresses before Ratis starts. Terms, indexes and voters stay as they are, and with them all that Raft's safety rests on.
+/// Makes a slot's Raft files follow the labels after `cairn quorum move` or `cairn up --move`. Ratis takes its peers' addresses from
+/// the configuration entries of its log, and can change them only with a majority, which it cannot reach at the old addresses. So each
+/// slot rewrites the addresses before Ratis starts. Terms, indexes and voters stay as they are, and with them all that Raft's safety
+/// rests on.
 final class RaftAddresses {
     private RaftAddresses() {}
 

@@ -23,6 +23,7 @@ import java.util.stream.Collectors;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcTlsConfig;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.LeaderElectionManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
@@ -130,6 +131,11 @@ final class SlotPeer {
         core.diskFailed();
         if (started) close(Duration.ZERO);
         onFailure.accept(cause);
+    }
+
+    /// Ratis answers a request for any peer. A sender with a wrong address would then count this slot's answer as another slot's.
+    boolean isMeant(RaftRpcRequestProto request) {
+        return request.getReplyId().equals(self.toByteString());
     }
 
     boolean hasFailed() {
@@ -335,7 +341,9 @@ final class SlotPeer {
                 boolean silent = info.getLeaderId() == null || followers.stream().anyMatch(follower ->
                         RaftPeerId.valueOf(follower.getId().getId()).equals(peer.getId())
                                 && follower.getLastRpcElapsedTimeMs() > CONNECT_AGAIN.toMillis());
-                int times = silent && !peer.getId().equals(self) && RatisJournal.listens(peer) ? silentTimes.getOrDefault(peer.getId(), 0) + 1 : 0;
+                // The configuration may be from a leader that had other addresses. The connections keep those of this slot's start.
+                var known = RatisJournal.peers(settings.slots()).stream().filter(peer::equals).findFirst().orElse(peer);
+                int times = silent && !peer.getId().equals(self) && RatisJournal.listens(known) ? silentTimes.getOrDefault(peer.getId(), 0) + 1 : 0;
                 silentTimes.put(peer.getId(), times);
                 if (times % CLOSED_EVERY == CLOSED_AT) server.getServerRpc().handleException(peer.getId(), new IOException("silent"), true);
             }

@@ -3,6 +3,7 @@ package dev.cairn.quorum.journal;
 import static dev.cairn.quorum.journal.Journals.ID;
 import static dev.cairn.quorum.journal.Journals.append;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.QuorumSlot;
@@ -74,6 +75,7 @@ class SlotPeerTest {
     /// Another slot, with a connection of its own.
     private final class Leader implements StreamObserver<AppendEntriesReplyProto>, AutoCloseable {
         private final RaftPeerId id;
+        private RaftPeerId addressee = SELF;
         private final ManagedChannel channel = Survey.connect(slots.getFirst(), peer.tls);
         private final StreamObserver<AppendEntriesRequestProto> stream = RaftServerProtocolServiceGrpc.newStub(channel).appendEntries(this);
         private final Map<Long, CompletableFuture<AppendResult>> asked = new ConcurrentHashMap<>();
@@ -86,7 +88,7 @@ class SlotPeerTest {
         CompletableFuture<AppendResult> say(long term, LogEnd previous, long committed, List<JournalEntry> entries) {
             long call = calls.incrementAndGet(), index = previous.index;
             var request = AppendEntriesRequestProto.newBuilder().setLeaderTerm(term).setLeaderCommit(committed)
-                    .setServerRequest(RaftRpcRequestProto.newBuilder().setRequestorId(id.toByteString()).setReplyId(SELF.toByteString()).setCallId(call)
+                    .setServerRequest(RaftRpcRequestProto.newBuilder().setRequestorId(id.toByteString()).setReplyId(addressee.toByteString()).setCallId(call)
                             .setRaftGroupId(RaftGroupIdProto.newBuilder().setId(group.getGroupId().toByteString())));
             if (previous.index >= 0) request.setPreviousLog(previous.toMessage());
             for (var entry : entries) request.addEntries(LogEntryProto.newBuilder().setTerm(term).setIndex(++index)
@@ -159,6 +161,14 @@ class SlotPeerTest {
             await().pollDelay(Duration.ZERO).pollInterval(Duration.ofMillis(1)).until(() -> division().getInfo().getLastAppliedIndex() >= last);
             assertThat(peer.state.highestSequenceNr(ID)).as("round %d", round).isEqualTo(first + ENTRIES - 1);
         }
+    }
+
+    /// The leader has been given this slot's address for another slot.
+    @Test
+    void a_slot_confirms_nothing_in_the_name_of_another_one() {
+        one.addressee = RaftPeerId.valueOf("slot-2");
+        assertThatThrownBy(this::claim).hasMessageContaining("UNAVAILABLE");
+        assertThat(peer.nextIndex()).isZero();
     }
 
     @Test

@@ -20,6 +20,7 @@ import dev.cairn.node.member.JoinToken;
 import dev.cairn.node.member.Joining;
 import dev.cairn.node.member.MemberFile;
 import dev.cairn.node.member.Permission;
+import dev.cairn.node.member.Readdressing;
 import dev.cairn.node.stopped.StoppedVolume;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.Member;
@@ -39,7 +40,9 @@ import java.util.function.Consumer;
 /// What `cairn up` does before it starts the node of a cluster's machine. A repeat of a finished command changes nothing.
 ///
 /// @param listen empty for a plain `cairn up`, which only finishes what was interrupted
-record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> listen, Optional<JoinToken> token, List<Path> disks) {
+/// @param moved  the slots of `--move`
+record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> listen, Optional<JoinToken> token, List<Path> disks,
+        List<QuorumSlot> moved) {
     private static final Duration STOPPED_WITHIN = Duration.ofSeconds(60);
 
     /// Reads `ADDR[:PORT]`. A host name is looked up now, and the machine keeps the address.
@@ -66,7 +69,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         if (file.exists()) {
             configure(before, dir);
         }
-        if (listen.isEmpty()) {
+        if (listen.isEmpty() && moved.isEmpty()) {
             if (file.exists()) {
                 changeStopped(file.read());
             }
@@ -204,7 +207,37 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         return listen.filter(address -> !MemberFile.address(member).hostAndPort().equals(address.hostAndPort())).isPresent();
     }
 
+    private void readdress() throws IOException {
+        var plan = Readdressing.plan(state, moved, listen);
+        if (plan.isDone()) {
+            return;
+        }
+        var own = MemberFile.address(plan.member());
+        if (HostPort.bindFailure(own.address(), 0).isPresent()) {
+            throw new CommandFailure("%s is no address of this machine; give its new one with %s".formatted(own.address(),
+                    MemberFile.slot(plan.member(), plan.slots()).map(slot -> "--move %d,ADDR".formatted(slot.nr())).orElse("--listen")));
+        }
+        plan.requireFormerSilent();
+        var slots = String.join("  ", plan.slots().all().stream().map(QuorumSlot::toString).toList());
+        if (up.dryRun.wanted) {
+            say("would listen at %s, with the quorum slots %s".formatted(own.hostAndPort(), slots));
+            return;
+        }
+        stopNode();
+        MemberFile.requireFreePorts(plan.member(), MemberFile.slot(plan.member(), plan.slots()));
+        if (plan.isAlone()) {
+            new Founding(state).move(own, List.of(), permission());
+        } else {
+            plan.apply();
+        }
+        say("this machine listens at %s now, with the quorum slots %s".formatted(own.hostAndPort(), slots));
+    }
+
     private void change(Member member) throws IOException {
+        if (!moved.isEmpty()) {
+            readdress();
+            return;
+        }
         var file = new MemberFile(state);
         var more = furtherDisks(member);
         if (token.isPresent() && token.get().fsid() != member.getFsid()) {

@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Disk;
 import dev.cairn.block.DiskSearch;
 import dev.cairn.block.Formats;
+import dev.cairn.block.HostPort;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.ContainerChecks;
 import dev.cairn.node.cli.DryRun;
@@ -166,7 +167,9 @@ final class RecoverCommand extends StateCommand.Printing {
             if (!acceptLoss && choice.needsAcceptedLoss()) {
                 var absent = disks.absent().isEmpty() ? "" : ", and " + String.join(", ", disks.absent()) + " may have a later state";
                 throw new CommandFailure(found + absent + "; nothing has been changed. Run this command on each machine that is left, "
-                        + "and repeat it with --accept-loss on the one with the highest event of the history that you keep");
+                        + "and repeat it with --accept-loss on the one with the highest event of the history that you keep"
+                        + (lacksAddress() ? ". If only the addresses have changed, nothing is lost, and 'cairn up --state STATE DIR' "
+                                + "says what to do instead" : ""));
             }
             if (!json) {
                 print("%s", found);
@@ -192,6 +195,11 @@ final class RecoverCommand extends StateCommand.Printing {
         }
     }
 
+    private boolean lacksAddress() throws IOException {
+        var file = new MemberFile(state());
+        return file.exists() && HostPort.bindFailure(file.read().getAddress(), 0).isPresent();
+    }
+
     private String recover(ClusterDisks disks) throws IOException {
         disks.choice().losses().forEach(history -> progress().warn("giving up " + history));
         var history = disks.recover();
@@ -205,8 +213,12 @@ final class RecoverCommand extends StateCommand.Printing {
         print("the volume goes on from there as history %s, with this machine's slot as the only one, and a new secret",
                 recovered.getHistory());
         print("keep the volume's former nodes from starting as they were, also at boot");
-        advise("start it with 'cairn up --state STATE --listen %s DIR'",
-                Advice.quote(MemberFile.address(new MemberFile(state()).read()).hostAndPort()));
+        var former = MemberFile.address(new MemberFile(state()).read());
+        if (lacksAddress()) {
+            advise("this machine no longer has the address %s; start it with 'cairn up --state STATE --listen ADDR DIR'", former.address());
+        } else {
+            advise("start it with 'cairn up --state STATE --listen %s DIR'", Advice.quote(former.hostAndPort()));
+        }
         if (recovered.getAbsentDisksCount() > 0) {
             advise("let each other machine join with a token of 'cairn invite DIR', and a --device for each of its disks");
         }

@@ -59,6 +59,11 @@ final class UpCommand extends StateCommand {
     @Option(names = "--join", paramLabel = "TOKEN", description = "Join the cluster that has printed this token. Needs --listen.")
     String token;
 
+    @Option(names = "--move", paramLabel = "NR,ADDR[,PORT]",
+            description = "The new address of a slot, when the cluster's addresses have changed. Repeat it for each slot, and run the same "
+                    + "command on each machine. A machine without a slot adds --listen.")
+    List<String> moved = List.of();
+
     @Option(names = "--device", paramLabel = "PATH",
             description = "A blank disk or file for the volume; may be repeated. Default: one sparse file under STATE.")
     List<Path> devices = List.of();
@@ -247,7 +252,8 @@ final class UpCommand extends StateCommand {
     private ClusterSetup cluster(StateDirectory state) throws IOException {
         if (listen == null && token != null) throw usage("--join needs --listen with this machine's address");
         if (rescue && !devices.isEmpty()) throw usage("--rescue and --device exclude each other");
-        invites = listen != null;
+        if (!moved.isEmpty()) checkMove(state);
+        invites = listen != null && moved.isEmpty();
         if (listen == null && !devices.isEmpty()) listen = presentAddress(state);
         if (acceptLoss && listen == null) throw usage("--accept-loss goes with --listen");
         if (witness && (token == null || !devices.isEmpty())) throw usage("--witness goes with --join, and without --device");
@@ -258,7 +264,15 @@ final class UpCommand extends StateCommand {
         var member = Optional.ofNullable(listen != null && file.exists() ? file.read() : null);
         return new ClusterSetup(this, state, Optional.ofNullable(listen).map(text ->
                 parsed(() -> ClusterSetup.address(text, member, invitation, progress()::warn), why -> "--listen: " + why)), invitation,
-                devices.stream().map(environment()::absolute).toList());
+                devices.stream().map(environment()::absolute).toList(),
+                moved.stream().map(text -> parsed(() -> AddressChoice.slot(text, progress()::warn), why -> "--move: " + why)).toList());
+    }
+
+    private void checkMove(StateDirectory state) {
+        if (token != null || rescue || acceptLoss || !devices.isEmpty() || !givenUp.isEmpty())
+            throw usage("--move goes with none of --join, --device, --rescue, --accept-loss and --give-up");
+        if (!new MemberFile(state).exists()) throw new CommandFailure(("%s belongs to no machine of a cluster; check --state. The slots of a "
+                + "volume with two devices move with 'cairn quorum move --state STATE NR,ADDR,PORT...'").formatted(state.dir()));
     }
 
     /// A volume on the disks of one machine stays at the loopback address until it is given another one.
