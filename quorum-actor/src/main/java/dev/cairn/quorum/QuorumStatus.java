@@ -2,8 +2,10 @@ package dev.cairn.quorum;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
+import dev.cairn.proto.SlotReport;
 import dev.cairn.quorum.journal.SlotTrouble;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
@@ -36,9 +38,46 @@ public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt ser
         this(slots, leader, server, term, troubles, SlotReach.UNKNOWN);
     }
 
+    /// With what other slots have said about themselves, which is more exact than their marks.
+    public QuorumStatus with(List<SlotTrouble> told) {
+        var rest = troubles.stream().filter(known -> told.stream().noneMatch(said -> said.slot() == known.slot()));
+        return new QuorumStatus(slots, leader, server, term, Stream.concat(rest, told.stream()).toList(), reach);
+    }
+
+    public Optional<SlotTrouble> troubleOf(int slot) {
+        return troubles.stream().filter(trouble -> trouble.slot() == slot).findFirst();
+    }
+
+    /// The slots as `status` and the rules for a restart get them.
+    public List<SlotReport> reports() {
+        return slots.stream().map(slot -> {
+            int nr = slot.slot.nr();
+            return SlotReport.newBuilder().setNr(nr).setAddress(slot.slot.hostAndPort()).setUp(slot.up).setBehind(slot.behind)
+                    .setLeadsJournal(leader.equals(OptionalInt.of(nr))).setHasServer(server.equals(OptionalInt.of(nr)))
+                    .setVotes(slot.votes && !isOut(nr)).setLags(slot.up && !isOut(nr) && (troubleOf(nr).isPresent() || slot.behind > BEHIND))
+                    .addAllCutFrom(reach.cuts().stream().filter(cut -> cut.has(nr)).map(cut -> cut.one() == nr ? cut.other() : cut.one()).toList())
+                    .build();
+        }).toList();
+    }
+
+    /// Whether the slot could confirm a journal entry now. A slot of Cairn 0.9 or earlier reports no `lags`.
+    public static boolean canConfirm(SlotReport slot) {
+        return slot.getUp() && slot.getVotes() && !slot.getLags() && slot.getBehind() <= BEHIND;
+    }
+
+    /// How many slots may fail, whichever they are, before the others are no majority. Negative if they are none now.
+    public static int spare(List<SlotReport> slots) {
+        // Of two slots that cannot reach each other only one counts, so that all that are left can work together.
+        var counted = new ArrayList<SlotReport>();
+        slots.stream().filter(QuorumStatus::canConfirm).sorted(Comparator.comparingInt(SlotReport::getCutFromCount)).forEach(slot -> {
+            if (counted.stream().noneMatch(other -> slot.getCutFromList().contains(other.getNr()))) counted.add(slot);
+        });
+        return counted.size() - (slots.size() / 2 + 1);
+    }
+
     /// The slot runs, but its journal counts towards no majority.
     public boolean isOut(int slot) {
-        return troubles.stream().anyMatch(trouble -> trouble.slot() == slot && trouble.health() != SlotMark.Health.CATCHING_UP);
+        return troubles.stream().anyMatch(trouble -> trouble.slot() == slot && trouble.isOut());
     }
 
     /// The slots that no slot reaches, as far as this one knows.

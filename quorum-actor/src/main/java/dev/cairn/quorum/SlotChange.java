@@ -94,8 +94,9 @@ public sealed interface SlotChange {
 
     /// The rule for a removal, by a node's report, so that a command can apply it before its first change.
     static void requireMajorityWithout(int nr, Collection<SlotReport> slots) {
-        mustDoWithout(nr, slots.stream().filter(SlotReport::getVotes).map(SlotReport::getNr).collect(Collectors.toSet()),
-                slots.stream().filter(SlotReport::getUp).map(SlotReport::getNr).collect(Collectors.toSet()));
+        // A slot that runs without a vote is out or about to vote, so it makes the majority larger.
+        mustDoWithout(nr, slots.stream().filter(slot -> slot.getVotes() || slot.getUp()).map(SlotReport::getNr).collect(Collectors.toSet()),
+                slots.stream().filter(slot -> slot.getVotes() && slot.getUp()).map(SlotReport::getNr).collect(Collectors.toSet()));
     }
 
     /// The others go on without it: more than half of them run.

@@ -42,6 +42,8 @@ class SlotReachTest {
 
         var later = status(after(SlotReach.CUT_AFTER_ROUNDS, OTHERS_CUT), ALL, Set.of(0));
         assertThat(later.waitsFor()).isEmpty();
+        assertThat(QuorumStatus.spare(early.reports())).isOne();
+        assertThat(QuorumStatus.spare(later.reports())).isZero();
         assertThat(later.cuts()).hasValue("slot 1 at 10.0.0.2:1 and slot 2 at 10.0.0.3:1 both run, but cannot reach each other");
     }
 

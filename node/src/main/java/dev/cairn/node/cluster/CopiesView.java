@@ -11,6 +11,7 @@ import dev.cairn.proto.ConditionSubject;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.replication.map.Availability;
 import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Code;
@@ -159,9 +160,8 @@ public sealed class CopiesView permits PairView {
 
     // ---- what the volume survives
 
-    /// The slots that may fail before the others are no majority.
     int spareSlots() {
-        return (int) slots.stream().filter(slot -> slot.getUp() && slot.getVotes()).count() - (slots.size() / 2 + 1);
+        return QuorumStatus.spare(slots);
     }
 
     int machines() {
@@ -285,6 +285,12 @@ public sealed class CopiesView permits PairView {
         }
         if (slots.stream().anyMatch(slot -> !slot.getUp() || !slot.getVotes())) {
             return "bring back the slots that are missing or do not vote";
+        }
+        if (slots.stream().anyMatch(slot -> slot.getCutFromCount() > 0)) {
+            return "repair the network between the slots";
+        }
+        if (!slots.stream().allMatch(QuorumStatus::canConfirm)) {
+            return "let the slots that lag catch up, and give their journals a working disk with free space";
         }
         if (report.hasUnconvertedBytes() && report.getConversionWait() == CopiesReport.ConversionWait.FOR_NOTHING
                 && report.getFewestDisks() < report.getDataCopies()) {

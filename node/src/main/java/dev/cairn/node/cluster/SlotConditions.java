@@ -1,5 +1,6 @@
 package dev.cairn.node.cluster;
 
+import dev.cairn.block.SlotMark;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.node.status.Subject;
@@ -26,8 +27,9 @@ public final class SlotConditions {
     public static List<Condition> ofRunning(QuorumStatus quorum) {
         var cuts = quorum.cuts().map(why -> new Condition(Name.SLOTS_CUT, why)
                 .about(subjects(quorum, slot -> quorum.reach().cuts().stream().anyMatch(cut -> cut.has(slot.slot().nr())))));
-        return Stream.concat(cuts.stream(), Stream.concat(quorum.troubles().stream(), quorum.behind().stream()).map(Condition::of))
-                .toList();
+        // A full disk has its own condition until its slot goes out.
+        var troubles = quorum.troubles().stream().filter(trouble -> trouble.health() != SlotMark.Health.SOUND);
+        return Stream.concat(cuts.stream(), Stream.concat(troubles, quorum.behind().stream()).map(Condition::of)).toList();
     }
 
     private static List<Subject> subjects(QuorumStatus quorum, Predicate<QuorumStatus.Slot> isAffected) {

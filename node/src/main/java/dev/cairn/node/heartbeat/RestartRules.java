@@ -37,7 +37,7 @@ public record RestartRules(String node, OptionalInt slot, List<SlotReport> slots
     }
 
     private Optional<String> quorum() {
-        var unfit = others().filter(other -> !other.getUp() || !other.getVotes() || other.getBehind() > QuorumStatus.BEHIND
+        var unfit = others().filter(other -> !QuorumStatus.canConfirm(other)
                 || holder(other).filter(RestartRules::comesOrGoes).isPresent()).toList();
         if (slot.isEmpty() || unfit.isEmpty() || 2 * (slots.size() - 1 - unfit.size()) > slots.size()) {
             return Optional.empty();

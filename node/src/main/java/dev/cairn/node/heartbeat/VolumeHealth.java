@@ -23,6 +23,7 @@ import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
+import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Redaction;
@@ -37,7 +38,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalInt;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -76,12 +76,7 @@ public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
 
     /// The slots as this node sees them or, if it has none, as the slot does that it talks to. Empty when they are unknown.
     List<SlotReport> slots() {
-        return volume.server().slots().map(quorum -> quorum.slots().stream().map(slot -> {
-            int nr = slot.slot().nr();
-            return SlotReport.newBuilder().setNr(nr).setAddress(slot.slot().hostAndPort()).setUp(slot.up()).setBehind(slot.behind())
-                    .setLeadsJournal(quorum.leader().equals(OptionalInt.of(nr))).setHasServer(quorum.server().equals(OptionalInt.of(nr)))
-                    .setVotes(slot.votes() && !quorum.isOut(nr)).build();
-        }).toList()).or(() -> linkedSlot().map(NodeSummary::getSlotsList)).orElse(List.of());
+        return volume.server().slots().map(QuorumStatus::reports).or(() -> linkedSlot().map(NodeSummary::getSlotsList)).orElse(List.of());
     }
 
     private Optional<NodeSummary> linkedSlot() {

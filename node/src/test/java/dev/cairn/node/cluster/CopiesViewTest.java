@@ -4,9 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Condition.Name;
+import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.SlotReport;
+import dev.cairn.quorum.QuorumStatus;
 import java.util.List;
+import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
@@ -26,6 +29,30 @@ class CopiesViewTest {
     private static CopiesView view(CopiesReport.Builder report, int slotsUp, int slots) {
         return CopiesView.of(report.build(), IntStream.range(0, slots)
                 .mapToObj(nr -> SlotReport.newBuilder().setUp(nr < slotsUp).setVotes(true).build()).toList(), List.of(), NOW, false);
+    }
+
+    private static ClusterCopies withSlots(int count, Consumer<List<SlotReport.Builder>> trouble) {
+        var slots = IntStream.range(0, count).mapToObj(nr -> SlotReport.newBuilder().setNr(nr).setUp(true).setVotes(true)).toList();
+        trouble.accept(slots);
+        return CopiesView.of(report("a", "b", "c").build(), slots.stream().map(SlotReport.Builder::build).toList(), List.of(), NOW, false)
+                .copies();
+    }
+
+    @Test
+    void only_slots_that_can_confirm_an_entry_together_count() {
+        assertThat(withSlots(3, _ -> {}).getSurvivesMachines()).isOne();
+        assertThat(withSlots(3, slots -> slots.get(2).setBehind(QuorumStatus.BEHIND + 1)).getSurvivesMachines()).isZero();
+        var lagging = withSlots(3, slots -> slots.get(2).setLags(true));
+        assertThat(lagging.getSurvivesMachines()).isZero();
+        assertThat(lagging.getImprovement()).contains("catch up");
+
+        Consumer<List<SlotReport.Builder>> cut = slots -> {
+            slots.get(0).addCutFrom(2);
+            slots.get(2).addCutFrom(0);
+        };
+        assertThat(withSlots(3, cut).getSurvivesMachines()).isZero();
+        assertThat(withSlots(3, cut).getImprovement()).contains("network");
+        assertThat(withSlots(5, cut).getSurvivesMachines()).isOne();
     }
 
     @Test

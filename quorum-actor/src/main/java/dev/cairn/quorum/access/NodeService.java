@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
+import dev.cairn.block.SlotMark.Health;
 import dev.cairn.link.Link;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkRequest;
@@ -17,6 +18,7 @@ import dev.cairn.proto.RefuseMount;
 import dev.cairn.proto.SharedEventList;
 import dev.cairn.proto.SummariesExchanged;
 import dev.cairn.proto.VolumeDescribed;
+import dev.cairn.quorum.journal.SlotTrouble;
 import dev.cairn.quorum.server.ServerStatus;
 import java.util.List;
 import java.util.Optional;
@@ -25,6 +27,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.LongFunction;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /// What a node says about itself and its volume to others.
 public final class NodeService implements LinkService {
@@ -33,12 +36,14 @@ public final class NodeService implements LinkService {
 
     /// @param waitsFor see [ServerAccess#waitsFor]
     /// @param reaches  the other slots that answer this node; empty if it has no slot or does not say
+    /// @param trouble  of this node's slot
     public record Description(DeviceLabel label, Optional<String> waitsFor, Optional<Set<Integer>> reaches, String version, int formatMax,
-            boolean hasServer, boolean admitsReaders) {
+            boolean hasServer, boolean admitsReaders, Optional<SlotTrouble> trouble) {
         /// Of this node.
         public Description(DeviceLabel label, ServerAccess server) {
             this(label, server.waitsFor(), server.slots().map(quorum -> quorum.reach().answering()), Formats.programVersion(), Formats.NEWEST,
-                    server.slots().isPresent() && server.status().phase() == ServerStatus.Phase.SERVING, true);
+                    server.slots().isPresent() && server.status().phase() == ServerStatus.Phase.SERVING, true,
+                    server.slots().flatMap(quorum -> quorum.troubleOf(server.status().slot())));
         }
     }
 
@@ -66,7 +71,14 @@ public final class NodeService implements LinkService {
                         Optional.of(said.getWaitsFor()).filter(why -> !why.isEmpty()),
                         said.hasReaches() ? Optional.of(Set.copyOf(said.getReaches().getSlotsList())) : Optional.empty(),
                         Formats.versionOfField(said.getVersion()), Formats.ofField(said.getFormatMax()), said.getHasServer(),
-                                said.getAdmitsReaders()));
+                                said.getAdmitsReaders(), trouble(said)));
+    }
+
+    /// A kind of trouble that only a later version knows counts as the worst one.
+    private static Optional<SlotTrouble> trouble(VolumeDescribed said) {
+        var trouble = said.getSlotTrouble();
+        var health = Stream.of(Health.values()).filter(known -> known.ordinal() == trouble.getHealth()).findFirst().orElse(Health.DISK_FAILED);
+        return said.hasSlotTrouble() ? Optional.of(new SlotTrouble(trouble.getSlot(), health, trouble.getWhat())) : Optional.empty();
     }
 
     /// Exchanges summaries over each link that is up. That needs no server, because an operator looks most when there is none. A failure
@@ -102,6 +114,8 @@ public final class NodeService implements LinkService {
                 var reply = VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(label.toBytes())).setWaitsFor(said.waitsFor.orElse(""))
                         .setVersion(said.version).setFormatMax(said.formatMax).setHasServer(said.hasServer).setAdmitsReaders(said.admitsReaders);
                 said.reaches.ifPresent(slots -> reply.getReachesBuilder().addAllSlots(slots));
+                said.trouble.filter(_ -> request.link().clientKeyId() == 0).ifPresent(trouble ->
+                        reply.getSlotTroubleBuilder().setSlot(trouble.slot()).setHealth(trouble.health().ordinal()).setWhat(trouble.what()));
                 request.reply(reply.build());
             }
             case INTRODUCE -> {

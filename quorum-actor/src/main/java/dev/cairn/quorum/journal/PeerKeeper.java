@@ -28,9 +28,12 @@ final class PeerKeeper {
     private final SlotLabels labels;
     private final RaftGroup group;
     private final Runnable onFailure;
+    private volatile long tendedNanos;
+    private volatile boolean lacksRoom;
     private final Worker worker = new Worker("journal-peer", TICK, () -> {
         keepPeer();
         exchangeMarks();
+        tendedNanos = System.nanoTime();
     });
     /// Exists from the discovery of a loss to the end of the recovery: a half recovered log may already satisfy the mark.
     private final Path recoveringFlag;
@@ -70,6 +73,7 @@ final class PeerKeeper {
             throw new JournalException("the journal in %s cannot start: %s. Free space or repair the disk"
                     .formatted(settings.directory(), RatisJournal.reason(e)), e);
         }
+        tendedNanos = System.nanoTime();
         worker.endingWith(() -> {
             peer.close(CLOSED_WITHIN);
             exchangeMarks();
@@ -136,6 +140,7 @@ final class PeerKeeper {
             if (peer.isOpen()) {
                 peer.watchLog(TICK);
                 peer.checkFiles();
+                lacksRoom = settings.directory().toFile().getUsableSpace() < SlotPeer.PROBE_BYTES;
                 if (peer.core.phase() == Phase.SURVEYING) {
                     survey();
                 }
@@ -271,8 +276,21 @@ final class PeerKeeper {
 
     List<SlotTrouble> troubles() {
         var all = new ArrayList<>(others);
-        own().ifPresent(all::addFirst);
+        own().or(this::hanging).or(this::full).ifPresent(all::addFirst);
         return all;
+    }
+
+    /// A disk that hangs fails no call. It may also hold up this thread, which then notices no flush.
+    private Optional<SlotTrouble> hanging() {
+        boolean hangs = peer.flushHangs() || System.nanoTime() - tendedNanos > SlotPeer.FLUSH_HANGS_AFTER.plus(TICK).toNanos();
+        return !hangs ? Optional.empty() : Optional.of(new SlotTrouble(settings.self(), Health.CATCHING_UP,
+                "slot %d waits for a disk that does not answer; its journal is in %s".formatted(settings.self(), settings.directory())));
+    }
+
+    /// The log still takes entries in the space that it has allocated ahead, but a vote needs a new file.
+    private Optional<SlotTrouble> full() {
+        return !lacksRoom ? Optional.empty() : Optional.of(new SlotTrouble(settings.self(), Health.SOUND,
+                "slot %d is about to go out: the disk of %s is full".formatted(settings.self(), settings.directory())));
     }
 
     /// The latest peer that has started; it may have ended since.

@@ -47,10 +47,10 @@ final class SlotPeer {
     /// At which look in a row the connection to a silent peer is closed, and how many looks later it is closed again.
     private static final int CLOSED_AT = 2, CLOSED_EVERY = 10;
     /// What must be free to begin: the segment that Ratis preallocates, and a little.
-    private static final int PROBE_BYTES = 1_100_000;
+    static final int PROBE_BYTES = 1_100_000;
     private static final int CHECKS_WITHOUT_TERM_MAX = 10;
     /// A flush that lasts longer is reported without waiting for its end.
-    private static final Duration FLUSH_HANGS_AFTER = Duration.ofSeconds(5);
+    static final Duration FLUSH_HANGS_AFTER = Duration.ofSeconds(5);
 
     private final Journal.Settings settings;
     private final RaftPeerId self;
@@ -69,7 +69,7 @@ final class SlotPeer {
     private final ElectionTimeouts timeouts;
     /// The fsynced index at the last look, if later entries were waiting then, and for how long it has not moved.
     private OptionalLong flushingAfter = OptionalLong.empty();
-    private Duration flushingFor = Duration.ZERO;
+    private volatile Duration flushingFor = Duration.ZERO;
     private long watchedIndex;
     private final PeerGate gate;
     private final JournalStateMachine machine;
@@ -170,13 +170,17 @@ final class SlotPeer {
         long fsynced = fsyncedIndex();
         if (flushingAfter.equals(OptionalLong.of(fsynced))) {
             flushingFor = flushingFor.plus(sinceLastLook);
-            if (flushingFor.compareTo(FLUSH_HANGS_AFTER) > 0) flushed(flushingFor);
+            if (flushHangs()) flushed(flushingFor);
         } else {
             if (fsynced != watchedIndex) flushed(flushingFor.isZero() ? flushingFor : flushingFor.plus(sinceLastLook));
             flushingFor = Duration.ZERO;
         }
         watchedIndex = fsynced;
         flushingAfter = nextIndex() - 1 > fsynced ? OptionalLong.of(fsynced) : OptionalLong.empty();
+    }
+
+    boolean flushHangs() {
+        return flushingFor.compareTo(FLUSH_HANGS_AFTER) > 0;
     }
 
     /// Empty if the log may have a later claim than that of this epoch, or if leader or voters are in doubt.

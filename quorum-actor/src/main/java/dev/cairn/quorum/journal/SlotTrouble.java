@@ -6,8 +6,14 @@ import java.util.Optional;
 
 /// Why a running slot does not take full part in the journal.
 ///
-/// @param what a sentence for the operator
+/// @param health SOUND: nothing has failed yet, but the next vote would
+/// @param what   a sentence for the operator
 public record SlotTrouble(int slot, Health health, String what) {
+    /// Whether the slot's journal counts towards no majority.
+    public boolean isOut() {
+        return health == Health.DISK_FAILED || health == Health.FILES_LOST;
+    }
+
     /// What can be said from a slot's mark alone.
     static Optional<SlotTrouble> of(QuorumSlot slot, Health health) {
         Optional<String> what = switch (health) {

@@ -63,7 +63,8 @@ final class GroupSlot extends QuorumNode {
         super(settings, mounts, Journal::open, OptionalInt.empty());
         route = new ServerRoute(settings, mounts);
         var hasBacking = new AtomicBoolean();
-        var guardian = SlotGuardian.create(settings, journal, route, this::reach, seen -> quorum = seen, hasBacking::set);
+        var guardian = SlotGuardian.create(settings, journal, route, this::reach,
+                seen -> quorum = watch == null ? seen : seen.with(watch.troubles()), hasBacking::set);
         cluster = new ClusterMember(settings, journal, guardian,
                 () -> server(new JournalLease(journal, settings.fsid(), () -> quorum().term() > 0, hasBacking::get)), this::blocksServer);
     }

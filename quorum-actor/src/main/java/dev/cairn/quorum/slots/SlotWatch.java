@@ -9,9 +9,11 @@ import dev.cairn.quorum.SlotReach;
 import dev.cairn.quorum.access.Neighbours;
 import dev.cairn.quorum.access.NodeService;
 import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.quorum.journal.SlotTrouble;
 import dev.cairn.quorum.state.SlotId;
 import dev.cairn.util.Worker;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -23,7 +25,8 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /// Asks each other slot once a second whom it reaches. [SlotReach] makes sense of the answers for `status`, and the server hears of
-/// them so that no operator can declare a running slot off.
+/// them so that no operator can declare a running slot off. An answer also says whether that slot can write its journal, which the
+/// marks tell only where the slots share their devices.
 ///
 /// Its links also carry the nodes' summaries. The links that prove the end of a process must stay quiet: a process that ends with unread
 /// bytes resets its connection, and a reset proves nothing.
@@ -45,6 +48,7 @@ final class SlotWatch implements AutoCloseable {
     private final Map<QuorumSlot, Peer> peers = new ConcurrentHashMap<>();
     private final long startedNanos = System.nanoTime();
     private volatile SlotReach reach = SlotReach.UNKNOWN;
+    private final Map<QuorumSlot, SlotTrouble> troubles = new ConcurrentHashMap<>();
 
     private static final class Peer {
         final LinkClient client;
@@ -95,6 +99,11 @@ final class SlotWatch implements AutoCloseable {
         return reach;
     }
 
+    /// What the other slots have last said about themselves. A late answer does not give a slot its vote back.
+    List<SlotTrouble> troubles() {
+        return troubles.values().stream().sorted(Comparator.comparingInt(SlotTrouble::slot)).toList();
+    }
+
     /// Whether a slot that runs may not have answered yet.
     boolean isNew() {
         return System.nanoTime() - startedNanos < CONNECTED_WITHIN.toNanos();
@@ -108,6 +117,7 @@ final class SlotWatch implements AutoCloseable {
             peers.computeIfAbsent(slot, _ -> new Peer(LinkClient.start(settings.get(), List.of(slot.link()))))
                     .ask(said -> route.heard(slot, said.hasServer())).ifPresentOrElse(said -> {
                         answers.put(slot.nr(), said.reaches());
+                        said.trouble().ifPresentOrElse(trouble -> troubles.put(slot, trouble), () -> troubles.remove(slot));
                         labelled.accept(said.label().slots());
                     }, () -> route.heard(slot, false));
         }
@@ -125,6 +135,7 @@ final class SlotWatch implements AutoCloseable {
         for (var slot : List.copyOf(peers.keySet())) {
             if (!wanted.contains(slot)) {
                 peers.remove(slot).client.close();
+                troubles.remove(slot);
                 route.heard(slot, false);
             }
         }

@@ -19,6 +19,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.SplittableRandom;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
@@ -122,6 +123,19 @@ class JournalFaultTest {
             assertThat(trouble(slot, slot)).isEmpty();
             assertThat(slots[slot].state().events(ID, 1, Long.MAX_VALUE).size()).isEqualTo(acknowledged);
         });
+    }
+
+    @Test
+    void a_slot_whose_disk_hangs_says_so() {
+        found(3);
+        labels.diskAnswers = new CompletableFuture<>();
+        try {
+            write(0, 100);
+            awaitTrouble(2, 2, Health.CATCHING_UP, "a disk that does not answer");
+        } finally {
+            labels.diskAnswers.complete(null);
+        }
+        awaitSound(2);
     }
 
     private void mountSmallDisks() throws IOException, InterruptedException {

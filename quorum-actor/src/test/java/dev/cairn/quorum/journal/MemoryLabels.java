@@ -8,6 +8,7 @@ import dev.cairn.link.Keyring;
 import dev.cairn.link.Secret;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 
 /// The label area of devices that all slots of a test share.
@@ -15,6 +16,8 @@ public final class MemoryLabels implements SlotLabels {
     public volatile int format = Formats.NEWEST;
     private final Keyring keyring = new Keyring(new Secret(new byte[Secret.BYTES_MIN]));
     volatile boolean journalBorn;
+    /// A mark is written only when this is done, as on a disk that hangs.
+    volatile CompletableFuture<Void> diskAnswers = CompletableFuture.completedFuture(null);
 
     private record Sector(long since, SlotMark mark) {}
 
@@ -57,6 +60,7 @@ public final class MemoryLabels implements SlotLabels {
 
     @Override
     public void writeMark(QuorumSlot slot, SlotMark mark) {
+        diskAnswers.join();
         sectors.put(slot.nr(), new Sector(slot.since(), mark));
     }
 }
