@@ -134,13 +134,12 @@ public final class GaneshaConfig implements ServerConfig {
                 slips.add(new ConfigSlip(item.line, "line %d has %s already, and Ganesha heeds only one".formatted(first, key))))));
     }
 
-    /// A client's handles name only the export's number, so they would go on leading into the former directory.
-    public List<ConfigSlip> slipsAfter(GaneshaConfig before) {
-        return top.named(EXPORT).filter(export -> before.top.named(EXPORT).anyMatch(former ->
-                        former.valueOf("EXPORT_ID").equals(export.valueOf("EXPORT_ID")) && !pathOf(former).map(NamedPath::path)
-                                .equals(pathOf(export).map(NamedPath::path))))
-                .flatMap(export -> pathOf(export).stream()).map(path -> new ConfigSlip(path.line(),
-                        "give an export with another Path a new Export_Id, or mounted clients would keep the former directory")).toList();
+    /// The paths by Export_Id.
+    Map<String, NamedPath> exports() {
+        var paths = new TreeMap<String, NamedPath>();
+        top.named(EXPORT).forEach(export -> export.valueOf("EXPORT_ID")
+                .ifPresent(id -> pathOf(export).ifPresent(path -> paths.put(id, path))));
+        return paths;
     }
 
     private static Optional<NamedPath> pathOf(Item export) {

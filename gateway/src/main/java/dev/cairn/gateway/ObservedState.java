@@ -13,10 +13,11 @@ import org.jspecify.annotations.NullMarked;
 /// @param outdated why CTDB must not start
 /// @param ctdb     its last answer
 /// @param failures of the other threads' loops, by their names
+/// @param busySinceNanos the start of each of those loops' present round
 @NullMarked
 public record ObservedState(GatewayLease lease, boolean ctdbRuns, Set<GatewayProtocol> running, boolean holds, Optional<String> outdated,
         Optional<Dated<CtdbView>> ctdb, Optional<Provision> provision, Map<GatewayProtocol, Dated<Probe>> probes,
-        SortedMap<String, String> failures) {
+        SortedMap<String, String> failures, SortedMap<String, Long> busySinceNanos) {
     /// @param askedNanos the value is of this time or later
     public record Dated<T>(T value, long askedNanos, long answeredNanos) {}
 

@@ -66,7 +66,7 @@ public final class Provisioner {
                 // Somebody may still be editing an included file.
                 boolean isReloaded = checked.filter(before -> before.settings.getReloads() == settings.getReloads()).isEmpty();
                 reviews.put(protocol, last == null || isReloaded || last.lacksAFile() ? review
-                        : new ConfigReview(review.problems(), last.includes(), review.closedPaths(), false));
+                        : new ConfigReview(review.problems(), last.includes(), review.closedPaths(), false, review.exportPaths()));
             }
             faults = faults(desired, protocols, inputs.smbUsers);
             checked = Optional.of(inputs);

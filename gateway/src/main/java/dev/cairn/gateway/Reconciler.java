@@ -32,6 +32,7 @@ public final class Reconciler {
             Set<GatewayProtocol> starting, GatewayView view) {}
 
     private static final Duration JOINS_WITHIN = Duration.ofMinutes(1);
+    private static final Duration ROUND_MAX = Duration.ofMinutes(2);
     /// An older look at the volume may not know that this machine has missed a change.
     private static final Duration PROVISION_CURRENT = Duration.ofSeconds(5);
 
@@ -45,12 +46,15 @@ public final class Reconciler {
     /// The last time at which this machine was not in the cluster, and may therefore have got other databases.
     private long outsideNanos;
     private long excusedNanos;
+    /// The last time at which the mount did not serve, so that any loop may have waited for it.
+    private long unservedNanos;
 
     public Reconciler(GatewaySetup setup, long nowNanos) {
         this.setup = setup;
         Stream.of(GatewayProtocol.values()).forEach(protocol -> servers.put(protocol, new ServerRules(protocol, nowNanos)));
         outsideNanos = nowNanos;
         excusedNanos = nowNanos;
+        unservedNanos = nowNanos;
     }
 
     public CtdbView cluster() {
@@ -78,6 +82,7 @@ public final class Reconciler {
         boolean inCluster = cluster().joined() && cluster().member(number).active();
         outsideNanos = inCluster ? outsideNanos : nowNanos;
         excusedNanos = inCluster || !mountServes ? nowNanos : excusedNanos;
+        unservedNanos = mountServes ? unservedNanos : nowNanos;
         if (generation != settings.getGeneration()) {
             generation = settings.getGeneration();
             servers.values().forEach(server -> server.forgetFailures(nowNanos));
@@ -156,6 +161,13 @@ public final class Reconciler {
             faults.add(GatewayFault.impairing("ctdb", "CTDB has not joined the others; open port 4379 between the machines, and see "
                     + "'journalctl -u " + HostFiles.CTDB_UNIT + "'"));
         }
+        // A slow volume may be the cause, and that must not move the address.
+        seen.busySinceNanos().forEach((loop, sinceNanos) -> {
+            if (Math.min(nowNanos - sinceNanos, nowNanos - unservedNanos) > ROUND_MAX.toNanos()) {
+                faults.add(GatewayFault.advisory(loop + "-hangs", ("its task '%s' has hung for two minutes, so changes may not reach it; "
+                        + "end any stopped cairn gateway command, or run 'systemctl restart cairn-gateway' there").formatted(loop), ""));
+            }
+        });
         return faults;
     }
 

@@ -353,6 +353,20 @@ class GatewayHistoryTest {
     }
 
     @Test
+    void a_loop_that_hangs_is_reported_and_moves_nothing() {
+        play(1, GatewayOmission.NONE, () -> {
+            site.pass(10);
+            a.hungLoops.put("settings", site.nowNanos());
+            site.pass(110);
+            assertThat(a.view.getTrouble()).isEmpty();
+            site.pass(40);
+            assertThat(a.view.getTrouble()).contains("its task 'settings' has hung");
+            assertThat(site.holders()).containsExactly(a);
+            a.hungLoops.clear();
+        });
+    }
+
+    @Test
     void an_export_is_withheld_while_a_directory_above_it_is_closed() {
         play(1, GatewayOmission.NONE, () -> {
             site.closedDirectory = Optional.of(GatewaySite.MOUNT);

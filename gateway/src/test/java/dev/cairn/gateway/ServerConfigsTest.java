@@ -1,7 +1,9 @@
 package dev.cairn.gateway;
 
+import static dev.cairn.gateway.GatewayProtocol.NFS;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.proto.GatewaySettings;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -122,9 +124,26 @@ class ServerConfigsTest {
                 .noneMatch(text -> before.needsRestartFor(new GaneshaConfig(text)));
         assertThat(List.of(EXPORT.replace("= 1", "= 2"), "", EXPORT + "NFSv4 { Minor_Versions = 2; }"))
                 .allMatch(text -> before.needsRestartFor(new GaneshaConfig(text)));
+    }
+
+    @Test
+    void an_export_with_another_path_needs_another_number_in_whichever_file_it_is() {
+        var host = new GatewaySite(1, GatewayOmission.NONE).hosts.getFirst();
         var moved = EXPORT.replace("shared", "projects");
-        assertThat(lines(new GaneshaConfig(moved).slipsAfter(before))).containsExactly(4);
-        assertThat(new GaneshaConfig(moved.replace("= 1;", "= 2;")).slipsAfter(before)).isEmpty();
+        var plain = GatewaySettings.Service.newBuilder().setConfig(EXPORT).build();
+        assertThat(ConfigReview.after(plain, NFS, moved, host).problems()).singleElement().asString().contains("line 4", "new Export_Id");
+        assertThat(ConfigReview.after(plain, NFS, moved.replace("= 1;", "= 2;"), host).problems()).isEmpty();
+
+        var file = Path.of("/etc/ganesha/exports.conf");
+        var including = "%include " + file + "\n";
+        host.files.put(file, EXPORT);
+        var accepted = ConfigReview.after(plain, NFS, including, host);
+        assertThat(accepted.problems()).isEmpty();
+        host.files.put(file, moved);
+        for (var before : List.of(plain, plain.toBuilder().setConfig(including).putAllExportPaths(accepted.exportPaths()).build())) {
+            assertThat(ConfigReview.after(before, NFS, including, host).problems()).singleElement().asString()
+                    .contains("line 1: in " + file + ", line 4", "new Export_Id");
+        }
     }
 
     @Test

@@ -6,7 +6,6 @@ import dev.cairn.proto.GatewayLease;
 import dev.cairn.proto.GatewaySettings;
 import dev.cairn.proto.GatewaySetup;
 import dev.cairn.proto.GatewayView;
-import dev.cairn.proto.RestoreHoldChange.Step;
 import dev.cairn.proto.SharedAddress;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -56,7 +55,7 @@ final class SimulatedHost implements Host, LocalAccounts {
         void tick() {
             long now = site.nowNanos();
             // Each of the two slow loops runs at least every other second.
-            if (site.nowSec % 2 == 0 || site.random.nextBoolean()) {
+            if (!hungLoops.containsKey("settings") && (site.nowSec % 2 == 0 || site.random.nextBoolean())) {
                 mayBlock(() -> provision = Optional.of(provisioner.provision(site.omission != GatewayOmission.VERIFY_BEFORE_SERVING
                         ? verification : verification.or(() -> Optional.of(
                                 new CredentialManager.Verification(now + Duration.ofDays(1).toNanos(), true, 0, 0, List.of()))), now)));
@@ -67,7 +66,7 @@ final class SimulatedHost implements Host, LocalAccounts {
             servers.keySet().forEach(protocol -> probes.put(protocol, new ObservedState.Dated<>(probe(protocol), now, now)));
             var step = reconciler.step(new ObservedState(lease, daemon != null, Set.copyOf(servers.keySet()), holds, Optional.empty(),
                     Optional.ofNullable(daemon).map(one -> new ObservedState.Dated<>(one.view, now, now)), provision, probes,
-                    new TreeMap<>()), now);
+                    new TreeMap<>(), hungLoops), now);
             isInCluster = step.isInCluster();
             mayBlock(() -> apply(step.actions()));
             isEligible = step.isEligible();
@@ -93,6 +92,8 @@ final class SimulatedHost implements Host, LocalAccounts {
     final Map<CredentialId.Kind, SimulatedCtdb.Database> databases = new EnumMap<>(CredentialId.Kind.class);
     final Map<GatewayProtocol, Server> servers = new EnumMap<>(GatewayProtocol.class);
     final Set<String> displaced = new TreeSet<>();
+    /// See [ObservedState#busySinceNanos].
+    final TreeMap<String, Long> hungLoops = new TreeMap<>();
     SimulatedCtdb.Daemon daemon;
     GatewayView view = GatewayView.getDefaultInstance();
     boolean isOn = true;

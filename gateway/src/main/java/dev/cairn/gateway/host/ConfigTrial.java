@@ -5,7 +5,6 @@ import dev.cairn.gateway.ConfigReview;
 import dev.cairn.gateway.ConfigSlip;
 import dev.cairn.gateway.GaneshaConfig;
 import dev.cairn.gateway.GatewayProtocol;
-import dev.cairn.gateway.Host;
 import dev.cairn.gateway.S3Config;
 import dev.cairn.gateway.SambaConfig;
 import dev.cairn.gateway.ServerConfig;
@@ -51,16 +50,15 @@ public final class ConfigTrial {
                 var service = settings.getServicesOrThrow(protocol.word());
                 var config = directory.readDraft(protocol).orElse(service.getConfig());
                 var draft = directory.draft(protocol);
-                if (protocol == GatewayProtocol.NFS) {
-                    refuse(draft, new GaneshaConfig(config).slipsAfter(new GaneshaConfig(service.getConfig())).stream().findFirst());
-                }
-                require(host, protocol, config, draft);
+                var review = ConfigReview.after(service, protocol, config, host);
+                require(review, protocol, config, draft);
                 protocol.read(config).warnings().forEach(slip -> warnings.add(draft + ", " + slip));
                 if (protocol == GatewayProtocol.SMB) {
                     new SambaConfig(config).unknownNames(host.accounts()).forEach(slip -> warnings.add(draft + ", " + slip));
                 }
                 GatewayFiles.write(draft, config, Action.WriteFile.PRIVATE);
-                settings.putServices(protocol.word(), service.toBuilder().setConfig(config).build());
+                settings.putServices(protocol.word(), service.toBuilder().setConfig(config).clearExportPaths()
+                        .putAllExportPaths(review.exportPaths()).build());
             }
             settings.setReloads(settings.getReloads() + 1);
         });
@@ -74,8 +72,8 @@ public final class ConfigTrial {
     }
 
     /// @param origin for the message
-    static void require(Host host, GatewayProtocol protocol, String text, Path origin) throws IOException {
-        refuse(origin, ConfigReview.of(protocol, text, host).problems().stream().findFirst());
+    static void require(ConfigReview review, GatewayProtocol protocol, String text, Path origin) throws IOException {
+        refuse(origin, review.problems().stream().findFirst());
         var config = protocol.read(text);
         var scratch = Files.createTempDirectory(Path.of("/run"), "cairn-gateway-trial");
         try {

@@ -2,6 +2,7 @@ package dev.cairn.gateway.host;
 
 import dev.cairn.gateway.AccountRules;
 import dev.cairn.gateway.Action;
+import dev.cairn.gateway.ConfigReview;
 import dev.cairn.gateway.DesiredState;
 import dev.cairn.gateway.GatewayProtocol;
 import dev.cairn.gateway.HostFiles;
@@ -103,10 +104,11 @@ public final class GatewayEnrolment {
         var draft = directory.readDraft(protocol);
         var single = singleConfig(protocol);
         var config = draft.or(() -> single).orElse(sample(protocol));
+        var review = ConfigReview.of(protocol, config, host);
         if (!config.equals(sample(protocol))) {
-            ConfigTrial.require(host, protocol, config, draft.isPresent() ? directory.draft(protocol) : protocol.singleConfig());
+            ConfigTrial.require(review, protocol, config, draft.isPresent() ? directory.draft(protocol) : protocol.singleConfig());
         }
-        settings.putServices(protocol.word(), GatewaySettings.Service.newBuilder().setConfig(config)
+        settings.putServices(protocol.word(), GatewaySettings.Service.newBuilder().setConfig(config).putAllExportPaths(review.exportPaths())
                 .setFoundingNode(draft.isEmpty() ? node.getCluster().getNode() : "").build());
         var accounts = new AccountRules(settings, host.accounts());
         if (protocol == GatewayProtocol.S3) {

@@ -13,7 +13,6 @@ import dev.cairn.gateway.SecretStore;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Systemctl;
 import dev.cairn.proto.GatewaySetup;
-import dev.cairn.proto.RestoreHoldChange.Step;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

@@ -98,13 +98,19 @@ public final class GatewaySupervisor {
     private void step() throws IOException {
         var present = GatewayUnits.present();
         var failures = new TreeMap<String, String>();
-        Worker.all().stream().filter(loop -> loop.state() == Worker.State.FAILED)
-                .forEach(loop -> loop.failure().ifPresent(why -> failures.put(loop.name(), why)));
+        var busySinceNanos = new TreeMap<String, Long>();
+        for (var loop : Worker.all()) {
+            if (loop.state() == Worker.State.FAILED) {
+                loop.failure().ifPresent(why -> failures.put(loop.name(), why));
+            } else if (loop.state() != Worker.State.IDLE) {
+                busySinceNanos.put(loop.name(), loop.sinceNanos());
+            }
+        }
         var lease = GatewayFiles.read(HostFiles.LEASE, GatewayLease.newBuilder()).orElseGet(GatewayLease::newBuilder).build();
         var seen = new ObservedState(lease, present.contains(HostFiles.CTDB_UNIT),
                 Stream.of(GatewayProtocol.values()).filter(protocol -> present.contains(protocol.unit())).collect(Collectors.toSet()),
                 LocalNetwork.has(setup.getAddress()), host.whyOutdated(GatewayFiles.setup().orElse(setup)), ctdb, provision,
-                Map.copyOf(probes), failures);
+                Map.copyOf(probes), failures, busySinceNanos);
         var step = reconciler.step(seen, System.nanoTime());
         step.withdrawal().ifPresent(why -> LOG.warn("this machine withdraws from {}: {}", setup.getAddress(), why));
         boolean joins = step.isInCluster() && !isInCluster;
