@@ -24,6 +24,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
 /// The directory in the volume that all gateways share. Only root can enter it, and it has no secrets, because a client key reads
@@ -74,6 +75,11 @@ public record GatewayDirectory(Path mount) {
             throw new IOException("a later version of Cairn has written %s; upgrade this machine".formatted(path().resolve(SETTINGS)));
         }
         return DesiredState.of(settings.build(), versions);
+    }
+
+    /// These differ after each change that [#read] would see. A missing file has the time 0.
+    List<Long> changeTimes() {
+        return Stream.of(SETTINGS, VERSIONS).map(name -> path().resolve(name).toFile().lastModified()).toList();
     }
 
     /// A restore from a snapshot can leave two files for a credential, and the later one comes last. A renamed file moves to the end of

@@ -12,19 +12,23 @@ import dev.cairn.gateway.Reconciler;
 import dev.cairn.proto.GatewayLease;
 import dev.cairn.proto.GatewaySetup;
 import dev.cairn.text.Reason;
+import dev.cairn.util.Poll;
 import dev.cairn.util.Worker;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.EnumMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -39,8 +43,13 @@ import org.slf4j.LoggerFactory;
 public final class GatewaySupervisor {
     private static final Logger LOG = LoggerFactory.getLogger(GatewaySupervisor.class);
     private static final Duration INTERVAL = Duration.ofSeconds(1);
+    /// News from another loop brings the next step forward, because a start or a reload takes several steps in turn.
+    private static final Duration INTERVAL_MIN = Duration.ofMillis(200);
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(2);
+    /// For the settings' times, and for CTDB while a machine is about to get ready.
+    private static final Duration QUICK_POLL_INTERVAL = Duration.ofMillis(400);
     private static final Duration PROBE_INTERVAL = Duration.ofSeconds(5);
+    private static final Duration QUICK_POLL_FOR = Duration.ofSeconds(15);
     /// A password that smbpasswd has changed is final only when the supervisor has seen it.
     private static final Duration WATCH_INTERVAL = Duration.ofMillis(50);
 
@@ -51,6 +60,8 @@ public final class GatewaySupervisor {
     private final CredentialManager credentials;
     private final Worker settingsLoop = new Worker("settings", POLL_INTERVAL, this::provision);
     private final Worker secretsLoop = new Worker("secrets", POLL_INTERVAL, this::verify);
+    private final Worker ctdbLoop = new Worker("ctdb", POLL_INTERVAL, this::askCtdb);
+    private final Semaphore news = new Semaphore(0);
     private final Map<GatewayProtocol, Worker> probeLoops = new EnumMap<>(GatewayProtocol.class);
     private final Map<GatewayProtocol, ObservedState.Dated<ObservedState.Probe>> probes = new ConcurrentHashMap<>();
     private volatile Optional<Provision> provision = Optional.empty();
@@ -60,7 +71,9 @@ public final class GatewaySupervisor {
     private volatile Set<String> units = Set.of();
     private volatile CtdbView cluster = CtdbView.UNKNOWN;
     private volatile boolean isInCluster;
-    private Map<Path, Instant> databaseTimes = Map.of();
+    private volatile Set<GatewayProtocol> starting = Set.of();
+    /// Only the loop that asks CTDB uses this.
+    private long ctdbChangedNanos = System.nanoTime();
 
     public GatewaySupervisor(GatewaySetup setup) {
         this.setup = setup;
@@ -82,8 +95,9 @@ public final class GatewaySupervisor {
         } catch (IOException e) {
             LOG.warn("cannot bring {} up to date, and tries again at its next start: {}", HostFiles.SUPERVISOR_UNIT, Reason.of(e));
         }
-        Stream.concat(probeLoops.values().stream(), Stream.of(settingsLoop, secretsLoop, new Worker("ctdb", POLL_INTERVAL, this::askCtdb),
-                new Worker("databases", WATCH_INTERVAL, this::watchDatabases))).forEach(Worker::start);
+        Stream.concat(probeLoops.values().stream(), Stream.of(settingsLoop, secretsLoop, ctdbLoop,
+                watch("databases", WATCH_INTERVAL, CtdbSecrets::fileTimes, secretsLoop),
+                watch("volume", QUICK_POLL_INTERVAL, host.directory()::changeTimes, settingsLoop))).forEach(Worker::start);
         while (true) {
             try {
                 step();
@@ -91,8 +105,29 @@ public final class GatewaySupervisor {
             } catch (IOException e) {
                 LOG.warn("a step of the supervisor has failed, and is tried again: {}", Reason.of(e));
             }
-            LockSupport.parkNanos(INTERVAL.toNanos());
+            awaitNextStep();
         }
+    }
+
+    private void awaitNextStep() {
+        LockSupport.parkNanos(INTERVAL_MIN.toNanos());
+        try {
+            var _ = news.tryAcquire(INTERVAL.minus(INTERVAL_MIN).toNanos(), TimeUnit.NANOSECONDS);
+            news.drainPermits();
+        } catch (InterruptedException e) {
+            LOG.debug("an interrupt has brought the next step forward", e);
+        }
+    }
+
+    /// Wakes a loop whenever the files' times change.
+    private static Worker watch(String name, Duration interval, Poll.Attempt<?, IOException> times, Worker loop) {
+        var last = new AtomicReference<Object>(List.of());
+        return new Worker(name, interval, () -> {
+            var now = times.run();
+            if (!now.equals(last.getAndSet(now))) {
+                loop.wake();
+            }
+        });
     }
 
     private void step() throws IOException {
@@ -117,10 +152,11 @@ public final class GatewaySupervisor {
         units = present;
         cluster = reconciler.cluster();
         isInCluster = step.isInCluster();
+        starting = step.starting();
         if (joins) {
             secretsLoop.wake();
         }
-        step.starting().forEach(protocol -> Objects.requireNonNull(probeLoops.get(protocol)).wake());
+        starting.forEach(protocol -> Objects.requireNonNull(probeLoops.get(protocol)).wake());
         for (var action : step.actions()) {
             apply(action);
         }
@@ -145,18 +181,26 @@ public final class GatewaySupervisor {
     private void provision() throws IOException {
         var next = provisioner.provision(verification, System.nanoTime());
         boolean isNew = provision.filter(last -> last.desired().equals(next.desired()) && last.servers().equals(next.servers())).isEmpty();
+        boolean isNews = isNew || next.verification().filter(now -> isNew(provision.flatMap(Provision::verification), now)).isPresent();
         provision = Optional.of(next);
         if (isNew) {
             secretsLoop.wake();
         }
+        if (isNews) {
+            news.release();
+        }
+    }
+
+    private static boolean isNew(Optional<CredentialManager.Verification> former, CredentialManager.Verification next) {
+        return former.filter(last -> last.generation() == next.generation() && last.changes() == next.changes()
+                && next.beganNanos() - last.beganNanos() < PROBE_INTERVAL.toNanos()).isEmpty();
     }
 
     private void verify() throws IOException {
         long now = System.nanoTime();
         if (isInCluster && provision.isPresent()) {
             var next = credentials.verify(provision.orElseThrow(), now);
-            boolean isNew = verification.filter(last -> last.generation() == next.generation() && last.changes() == next.changes()
-                    && now - last.beganNanos() < PROBE_INTERVAL.toNanos()).isEmpty();
+            boolean isNew = isNew(verification, next);
             verification = Optional.of(next);
             if (isNew) {
                 settingsLoop.wake();
@@ -169,19 +213,21 @@ public final class GatewaySupervisor {
         }
     }
 
-    private void watchDatabases() throws IOException {
-        var times = CtdbSecrets.fileTimes();
-        if (!times.equals(databaseTimes)) {
-            databaseTimes = times;
-            secretsLoop.wake();
-        }
-    }
-
     private void askCtdb() throws IOException {
         long asked = System.nanoTime();
-        if (units.contains(HostFiles.CTDB_UNIT)) {
-            Ctdb.ask(cluster, LocalNetwork.has(setup.getAddress()))
-                    .ifPresent(answer -> ctdb = Optional.of(new ObservedState.Dated<>(answer, asked, System.nanoTime())));
+        var answer = units.contains(HostFiles.CTDB_UNIT) ? Ctdb.ask(cluster, LocalNetwork.has(setup.getAddress()))
+                : Optional.<CtdbView>empty();
+        if (answer.isPresent()) {
+            ctdb = Optional.of(new ObservedState.Dated<>(answer.get(), asked, System.nanoTime()));
+            if (!answer.get().equals(cluster)) {
+                ctdbChangedNanos = asked;
+                news.release();
+            }
+        }
+        boolean isUnsettled = answer.filter(view -> view.holder() >= 0
+                && view.members().stream().allMatch(member -> member.healthy() || !member.connected())).isEmpty();
+        if (isUnsettled && asked - ctdbChangedNanos < QUICK_POLL_FOR.toNanos()) {
+            ctdbLoop.sleepAfterStep(QUICK_POLL_INTERVAL);
         }
     }
 
@@ -190,6 +236,9 @@ public final class GatewaySupervisor {
         var server = provision.map(last -> last.servers().get(protocol)).filter(_ -> units.contains(protocol.unit()));
         if (server.isPresent()) {
             probes.put(protocol, new ObservedState.Dated<>(ServerProbe.of(server.get()), asked, System.nanoTime()));
+            if (starting.contains(protocol)) {
+                news.release();
+            }
         }
     }
 }

@@ -33,7 +33,7 @@ import picocli.CommandLine.Parameters;
 @NullMarked
 abstract class GatewayAction extends VolumeCommand {
     private static final Duration WITHIN = Duration.ofMinutes(3);
-    private static final Duration ASK_AGAIN = Duration.ofSeconds(1);
+    private static final Duration ASK_AGAIN = Duration.ofMillis(300);
     /// A fault from before the command needs a moment to leave the summaries.
     private static final Duration FAULT_HOLDS = Duration.ofSeconds(5);
     /// A gateway with a fault may never follow.
