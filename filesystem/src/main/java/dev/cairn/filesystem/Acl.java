@@ -119,6 +119,23 @@ final class Acl {
         return withheld;
     }
 
+    /// The permissions that Ganesha 6.5's translation into an NFS 4 ACL gives some user, although this list does not.
+    int withheldFromTranslation(boolean ofDirectory) {
+        int mask = permissions(groupClassAt()), withheld = 0;
+        boolean groupOnlyWrites = false, groupOnlySearches = false;
+        for (int at = HEADER_BYTES; at < bytes.length; at += ENTRY_BYTES) {
+            // It denies only what the entry itself lacks. For what the mask takes away, the user counts as one of the others.
+            if (tag(at) == USER || tag(at) == GROUP_OBJ || tag(at) == GROUP) withheld |= permissions(at) & ~mask & permissions(otherAt);
+            if (tag(at) == GROUP_OBJ || tag(at) == GROUP) {
+                int forLink = permissions(at) & mask & (Credentials.WRITE | Credentials.SEARCH);
+                groupOnlyWrites |= forLink == Credentials.WRITE;
+                groupOnlySearches |= forLink == Credentials.SEARCH;
+            }
+        }
+        // It adds up the permissions of a user's groups, but a new link needs both of these from one entry.
+        return withheld | (ofDirectory && groupOnlyWrites && groupOnlySearches ? Credentials.WRITE : 0);
+    }
+
     /// The check of acl(5), for a user who is not the owner.
     boolean permits(Credentials user, int fileGid, int wanted) {
         boolean inGroup = false;

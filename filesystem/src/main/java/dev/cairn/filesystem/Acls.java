@@ -85,6 +85,12 @@ public final class Acls {
         return acl == null ? 0 : acl.withheld();
     }
 
+    /// As [#withheld], for Ganesha 6.5, which translates the ACL.
+    public static int withheldFromTranslation(ReadTx tx, Inode inode) {
+        var acl = inode.xattrs == 0 ? null : stored(tx, inode, ACCESS);
+        return acl == null ? 0 : acl.withheldFromTranslation(inode.isDirectory());
+    }
+
     /// As [#withheld], for the value of an access ACL's xattr.
     public static int withheldBy(ByteBuffer value) {
         byte[] bytes = new byte[value.remaining()];

@@ -211,4 +211,14 @@ class AclTest {
             assertEquals(tooMuch, acl.withheld(), Arrays.toString(bits));
         }
     }
+
+    @Test
+    void a_translation_errs_where_the_mask_takes_what_the_others_have_and_where_groups_add_up() {
+        assertEquals(0, Acl.parse(acl(1, 6, -1, 2, 0, 77, 4, 7, -1, 16, 6, -1, 32, 4, -1)).withheldFromTranslation(false));
+        assertEquals(1, Acl.parse(acl(1, 7, -1, 2, 7, 77, 4, 0, -1, 16, 6, -1, 32, 5, -1)).withheldFromTranslation(true));
+        assertEquals(4, Acl.parse(acl(1, 6, -1, 2, 0, 77, 4, 4, -1, 16, 2, -1, 32, 4, -1)).withheldFromTranslation(false));
+        var twoGroups = Acl.parse(acl(1, 7, -1, 4, 5, -1, 8, 6, 88, 16, 7, -1, 32, 0, -1));
+        assertEquals(2, twoGroups.withheldFromTranslation(true));
+        assertEquals(0, twoGroups.withheldFromTranslation(false));
+    }
 }

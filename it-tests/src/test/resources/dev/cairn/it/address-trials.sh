@@ -11,7 +11,7 @@ is_held_besides() { [ -n "$(holders | tr -d "$1")" ]; }
 is_free_of_address() { [[ $(holders) != *$1* ]]; }
 node_pid='$(systemctl show -P MainPID cairn-archive)'
 
-has_metric() { on "$1" "curl -s localhost:9477/metrics | grep ^cairn_${2@Q} || { sleep 2; false; }"; }
+has_metric() { on "$1" "curl -s localhost:9477/metrics | grep ^cairn_${2@Q} || { sleep 0.5; false; }"; }
 
 await_health() {
     await on a 'ctdb nodestatus all || { sleep 1; false; }'
@@ -64,7 +64,7 @@ trial() {    # FAULT moves|stays|returns SECONDS NFS_SECONDS
     await_health
     # The worst case is the loss of CTDB's leader.
     leader=$(on a 'ctdb leader' | tr 012 abc)
-    if [ "$2" = moves ] && [ "$(holders)" != "$leader" ]; then move_to "$leader"; fi
+    if [ "$2" = moves ] && [ "$1" != is_moved ] && [ "$(holders)" != "$leader" ]; then move_to "$leader"; fi
     if [ "$1" = other_loses_power ] && [ "$(holders)" = "$leader" ]; then follow "$leader" Maintenance; fi
     victim=$(holders)
     other=$(tr -d "$victim" <<<"${leader}abc" | cut -c 1)

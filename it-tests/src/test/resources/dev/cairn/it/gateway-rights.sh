@@ -77,10 +77,11 @@ revocations_are_final() {
 }
 
 # Samba and versitygw get a restart. Ganesha's restart fails, so the address moves.
-hung_servers_are_replaced() {
-    local victim
+hung_servers_are_replaced() {    # STEP...: that need no server, and fill the wait
+    local victim meanwhile
     victim=$(holders)
     on "$victim" 'mount --bind /bin/false /usr/bin/ganesha.nfsd; systemctl kill --signal=STOP cairn-gateway-{smb,nfs,s3}'
+    for meanwhile; do $meanwhile; done
     await is_held_besides "$victim"
     smb "$(address "$victim")" ls
     client list_buckets "$(address "$victim")"

@@ -13,10 +13,10 @@ from pathlib import Path
 from address_clients import smb
 
 USER_OBJ, USER, GROUP_OBJ, GROUP, MASK, OTHER = 1, 2, 4, 8, 16, 32
-# Only the first half has ACLs, and NFS has to equal the mount in the second.
-HALVES = ('acls', 'modes')
-DIRECTORIES = [f'{half}/{top}{below}' for half in HALVES for top in 'abcd' for below in ('', '/x', '/y')]
-FILES = [f'{directory}/{name}' for directory in (*HALVES, *DIRECTORIES) for name in ('123456789' if directory in HALVES else '12')]
+# The ACLs of the second part give the others nothing that a group or the mask lacks. The third part has only modes.
+PARTS = ('any-acls', 'usual-acls', 'modes')
+DIRECTORIES = [f'{part}/{top}{below}' for part in PARTS for top in 'abcd' for below in ('', '/x', '/y')]
+FILES = [f'{directory}/{name}' for directory in (*PARTS, *DIRECTORIES) for name in ('123456789' if directory in PARTS else '12')]
 OF_FILES = {'find', 'read', 'write', 'truncate', 'touch'}
 OF_DIRECTORIES = {'find', 'list', 'create', 'link', 'move-in', 'touch'}
 TREES = {'live': 'shared/rights', 'snapshot': 'snapshots/rights/shared/rights'}
@@ -30,11 +30,12 @@ def groups_of(user):
     return [user['gid'], *(group['gid'] for group in user['groups'])]
 
 
-def random_acl(choose, mode, uids, gids):
+def random_acl(choose, mode, uids, gids, of_every_group):
     def bits():
         return choose.choice((0, 4, 5, 6, 7, 7))
-    entries = [(USER_OBJ, mode >> 6, 0), *((USER, bits(), uid) for uid in uids if choose.random() < 0.3), (GROUP_OBJ, bits(), 0),
-               *((GROUP, bits(), gid) for gid in gids if choose.random() < 0.15), (MASK, mode >> 3, 0), (OTHER, mode, 0)]
+    entries = [(USER_OBJ, mode >> 6, 0), *((USER, bits(), uid) for uid in uids if choose.random() < 0.3),
+               (GROUP_OBJ, bits() | of_every_group, 0), *((GROUP, bits() | of_every_group, gid) for gid in gids if choose.random() < 0.15),
+               (MASK, mode >> 3, 0), (OTHER, mode, 0)]
     return struct.pack('<I', 2) + b''.join(struct.pack('<HHI', tag, allowed & 7, number) for tag, allowed, number in entries)
 
 
@@ -43,8 +44,8 @@ def make(listing, seed):
     uids = sorted(user['uid'] for user in users(listing))
     gids = sorted({gid for user in users(listing) for gid in groups_of(user)})
     os.umask(0o022)
-    for half in HALVES:
-        os.makedirs(f'/archive/shared/rights/{half}')
+    for part in PARTS:
+        os.makedirs(f'/archive/shared/rights/{part}')
     for name in DIRECTORIES + FILES:
         path = Path('/archive/shared/rights', name)
         if name in FILES:
@@ -53,14 +54,18 @@ def make(listing, seed):
             path.mkdir()
         classes = (0, 2, 4, 4, 6, 6) if name in FILES else (0, 1, 4, 5, 5, 5, 7, 7, 7)
         mode = sum(choose.choice(classes) << shift for shift in (0, 3, 6))
+        of_every_group = 0
+        if name.startswith('usual-acls'):
+            mode |= (mode & 7) << 3
+            of_every_group = mode & 7 | (name in DIRECTORIES)
         os.chown(path, choose.choice([0, *uids]), choose.choice([0, *gids]))
         path.chmod(mode)
-        if name.startswith('acls') and choose.random() < (0.7 if name in FILES else 0.4):
-            os.setxattr(path, 'system.posix_acl_access', random_acl(choose, mode, uids, gids))
+        if not name.startswith('modes') and choose.random() < (0.7 if name in FILES else 0.4):
+            os.setxattr(path, 'system.posix_acl_access', random_acl(choose, mode, uids, gids, of_every_group))
 
 
 def probe(user, tree, attempts, refusals):
-    for name in (*HALVES, *DIRECTORIES, *FILES):
+    for name in (*PARTS, *DIRECTORIES, *FILES):
         for right in sorted(attempts.keys() & (OF_FILES if name in FILES else OF_DIRECTORIES)):
             try:
                 attempts[right](name)
@@ -136,18 +141,21 @@ def compare(directory, ganesha_major):
     found = {way: {tuple(line.split()) for line in Path(directory, way).read_text().splitlines() if line.startswith(tuple(TREES))}
              for way in ('mount', 'smb', 'nfs')}
     counts = {way: Counter((tree, name.split('/')[0], right) for tree, _, right, name in rights) for way, rights in found.items()}
-    print('tree half right', *found)
+    print('tree part right', *found)
     for row in sorted(counts['mount']):
         print(*row, *(counts[way][row] for way in found))
     for way in ('smb', 'nfs'):
         assert found[way] <= found['mount'], f'{way} gives more than the mount: {sorted(found[way] - found["mount"])}'
-        assert any(right == 'write' and name.startswith('acls') for _, _, right, name in found[way]), f'{way} refuses everything'
-    refused = sorted(right for right in found['mount'] - found['nfs'] if right[3].startswith('modes') or right[3] in HALVES)
-    if int(ganesha_major) > 4:
-        # This Ganesha lists no directory in which it cannot look at every entry.
+        assert any(right == 'write' and name.startswith('any-acls') for _, _, right, name in found[way]), f'{way} refuses everything'
+    reads_acls = int(ganesha_major) > 4
+    equal = ('modes', 'usual-acls') if reads_acls else ('modes',)
+    refused = [(tree, user, right, name) for tree, user, right, name in sorted(found['mount'] - found['nfs'])
+               if name.startswith(equal) or (name in PARTS and not (reads_acls and right == 'list'))]
+    if reads_acls:
+        # On any file system, this Ganesha lists a directory only for a user who may also search it.
         refused = [(tree, user, right, name) for tree, user, right, name in refused
-                   if right != 'list' or (name != 'acls' and (tree, user, 'find', name + '/1') in found['mount'])]
-    assert not refused, f'NFS refuses what the modes allow: {refused}'
+                   if right != 'list' or (tree, user, 'find', name + '/1') in found['mount']]
+    assert not refused, f'NFS refuses what the mount allows: {refused}'
 
 
 def begin_team_work():

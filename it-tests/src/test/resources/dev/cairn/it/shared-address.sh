@@ -20,7 +20,7 @@ client() { in_network timeout 200 /usr/bin/python3 -B "$here/address_clients.py"
 smb() { in_network smbclient -s /dev/null -U "${3-alice%secret}" "//$1/shared" -c "$2"; }    # ADDRESS COMMANDS [USER%PASSWORD]
 status_has() { on "$1" "cairn status ${3-} /archive >/root/status || true; grep -E ${2@Q} /root/status"; }
 # Each look starts a JVM.
-status_has_or_rest() { status_has "$@" || { sleep 2; false; }; }
+status_has_or_rest() { status_has "$@" || { sleep 1; false; }; }
 await_status() { await status_has_or_rest "$@"; }
 
 refused() {    # TEXT COMMAND...
@@ -59,17 +59,19 @@ END
         systemctl -q enable --now ctdb smbd'
 }
 
-make_cluster() {    # OPTION...: for the hosts b and c, to save the restart that sets the mount option
-    local host join=
+# The mount option gateway saves a host the restart that sets it.
+make_cluster() {    # HOST...: that have this option from the start
+    local host join='' option
     boot a b c
     in_network sh -c 'ip link set switch address 02:00:00:00:00:09; ip address add 10.78.0.9/24 dev switch'
     for host in a b c; do
         echo Environment=AWS_EC2_METADATA_DISABLED=true >>"$W/$host/units/service.d/log.conf"
         [ -z "$versitygw" ] || cp "$versitygw" "/proc/${init[$host]}/root/usr/local/bin/"
+        option=$([[ $* != *$host* ]] || echo -o gateway)
         $installer $host
         on $host "truncate -s 600M /root/disk{1,2}
-            cairn up $join --listen $(address $host) --device=/root/disk{1,2} --at-boot -o http=9477 /archive" >"$W/up"
-        [ $host = c ] || join="$* $(grep -oP -m1 -- '--join \S+' "$W/up")"
+            cairn up $join $option --listen $(address $host) --device=/root/disk{1,2} --at-boot -o http=9477 /archive" >"$W/up"
+        [ $host = c ] || join=$(grep -oP -m1 -- '--join \S+' "$W/up")
     done
 }
 
@@ -100,8 +102,7 @@ enable_all() {
 }
 
 # The guide's order takes longer.
-enable_together() {
-    follow a Enable
+enable_standbys() {
     follow b Enable &
     follow c Enable
     wait $!
@@ -147,6 +148,9 @@ mistakes_reach_no_server() {
         grep -E "(line |:)$(on b "wc -l </archive/.cairn/gateway/$file")\b" "$W/said"
         on b "sed -i '\$d' /archive/.cairn/gateway/$file"
     done
+}
+
+mistakes_on_a_host_move_nothing() {
     on a 'cp /etc/ctdb/ctdb.conf{.before-cairn,}'
     await_status c 'gateway-failing: .*ctdb.conf has been replaced'
     refused 'still runs' on a 'cairn gateway disable --node b /archive'
@@ -158,6 +162,7 @@ mistakes_reach_no_server() {
 }
 
 disable_all() {
+    move_to a
     follow a Undo
     await is_held_besides a
     fingerprint a | diff "$W/fresh" -
@@ -178,7 +183,6 @@ disable_all() {
 start_single_gateway() {
     local protocol
     on a "systemctl disable --now smbd ${BOOTSTRAPPED:+nmbd nfs-ganesha}"
-    follow a Mount smb
     for protocol in "${protocols[@]}"; do follow a Start "$protocol"; done
     on a 'groupadd team; usermod -aG team alice; smbpasswd -s -a alice
         sed -i "s|Clients = .*|Clients = 10.78.0.0/24;|" /etc/ganesha/cairn.conf' <<<$'secret\nsecret'
@@ -191,10 +195,8 @@ single_gateway_is_taken_over() {
     on b 'useradd bob'
     refused 'this machine has the user bob' follow b Enable
     on b 'userdel bob'
-    follow b Enable
-    follow c Enable
+    enable_standbys
     all_hosts_serve
-    follow a Maintenance
     in_network nfs-ls "nfs://$ADDRESS/shared?version=4" | grep from-c
 }
 

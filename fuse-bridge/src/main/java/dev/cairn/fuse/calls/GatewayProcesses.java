@@ -69,6 +69,7 @@ public final class GatewayProcesses {
     private final boolean fences;
     private final Map<Integer, Caller> threads = new ConcurrentHashMap<>();
     private final Set<Caller> fenced = ConcurrentHashMap.newKeySet();
+    private final Map<Caller, GaneshaProcess> ganeshas = new ConcurrentHashMap<>();
     private volatile long threadsClearedNanos = System.nanoTime();
     private volatile long nextSampleNanos = System.nanoTime();
     // The following fields are guarded by this.
@@ -109,6 +110,10 @@ public final class GatewayProcesses {
             threads.put(thread, caller);
         }
         return fences ? caller : Caller.OTHER;
+    }
+
+    GaneshaProcess ganesha(Caller caller) {
+        return ganeshas.computeIfAbsent(caller, _ -> new GaneshaProcess(PROC.resolve(Integer.toString(caller.pid))));
     }
 
     synchronized void save(SavedMount.Builder saved) {
@@ -153,7 +158,7 @@ public final class GatewayProcesses {
     }
 
     private void forgetEnded() {
-        Stream.of(servers.values(), listeners.values(), fenced).forEach(known -> known.removeIf(Caller::hasEnded));
+        Stream.of(servers.values(), listeners.values(), fenced, ganeshas.keySet()).forEach(known -> known.removeIf(Caller::hasEnded));
     }
 
     private Stream<Caller> all() {

@@ -13,8 +13,8 @@ import org.jspecify.annotations.NullMarked;
 
 /// Keeps NFS from giving a user what an ACL withholds: see docs/design/gateways.md.
 ///
-/// Ganesha judges its clients by the mode, and then opens, links and sets attributes as root. Its requests do not say for whom it works,
-/// so they fail for everybody if the mode promises anybody too much.
+/// Ganesha judges its clients by the mode or by its translation of the ACL, and then opens, links and sets attributes as root. Its requests
+/// do not say for whom it works, so they fail for everybody if that judgement would give anybody too much.
 @NullMarked
 final class NfsRights {
     private NfsRights() {}
@@ -53,7 +53,13 @@ final class NfsRights {
 
     /// When Ganesha has taken a client's credentials, the kernel has checked the ACL itself.
     private static void check(Request request, ReadTx tx, Inode inode, int wanted) {
-        if (request.caller.isGanesha() && request.buffer.uid() == 0 && (Acls.withheld(tx, inode) & wanted) != 0) {
+        if (!request.caller.isGanesha() || request.buffer.uid() != 0) {
+            return;
+        }
+        boolean modeAdmitsTooMany = (Acls.withheld(tx, inode) & wanted) != 0;
+        boolean translationAdmitsTooMany = (Acls.withheldFromTranslation(tx, inode) & wanted) != 0;
+        if (translationAdmitsTooMany
+                || (modeAdmitsTooMany && !request.calls.gateways.ganesha(request.caller).readsAcls(request::mayWait))) {
             throw Errno.EACCES.failure();
         }
     }
