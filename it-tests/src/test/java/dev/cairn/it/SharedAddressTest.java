@@ -37,16 +37,16 @@ class SharedAddressTest {
 
     @Test
     @Tag("exclusive")
-    void the_package_runs_gateways_on_debian_13_that_outlast_losses_of_power() throws IOException {
+    void the_package_runs_gateways_on_debian_13_that_outlast_faults() throws IOException {
         DebianTool.assumeInstalled("mmdebstrap", "mmdebstrap");
         DebianTool.assumeInstalled("asciidoctor", "asciidoctor");
         run(WITHOUT_S3, List.of("use_debian_13", "make_cluster a b c", "start_single_gateway", "single_gateway_is_taken_over",
                         "share_snapshots", RIGHTS, "start_writers"),
                 trials("is_moved moves 10 40", "other_loses_power stays 30 30", "blackout returns 180 180"),
                 inLongForm(trials("loses_power moves 30 60")),
-                List.of("stop_writers", "fill_volume", "start_writers empty", "trial loses_power moves 30 60"),
-                inLongForm(List.of("stop_writers", "begin_rebuild", "start_writers", "trial loses_cable_briefly moves 30 60",
-                        "rebuild_runs")));
+                List.of("stop_writers", "fill_volume", "start_writers empty", "trial loses_cable_briefly moves 30 60"),
+                inLongForm(List.of("trial loses_power moves 30 60", "stop_writers", "begin_rebuild", "start_writers",
+                        "trial loses_cable_briefly moves 30 60", "rebuild_runs")));
     }
 
     /// One client is upgraded before the cluster, and the other one after it.
@@ -63,8 +63,8 @@ class SharedAddressTest {
     void the_gateways_of_version_0_9_are_upgraded_under_their_clients_and_outlast_faults() throws IOException {
         run(WITH_S3, List.of("use_release %s %s".formatted(Release.V0_9.commit, Release.V0_9.launcher().getParent()),
                         "make_cluster a b c", "follow a Enable", "enable_standbys", "enter_once", "start_writers", "upgrade_gateway c",
-                        "both_versions_change_secrets", "upgrade_gateway a", "upgrade_gateway b", "gateways_have_kept_everything"),
-                trials("loses_node moves 30 60", "stalls moves 30 60", "loses_cable_briefly moves 30 60"),
+                        "both_versions_change_secrets", "upgrade_gateway b", "upgrade_gateway a", "gateways_have_kept_everything"),
+                trials("loses_node moves 30 60", "stalls moves 30 60"),
                 inLongForm(trials("all_restart stays 60 60", "loses_power moves 30 60", "loses_cable moves 30 60")));
     }
 

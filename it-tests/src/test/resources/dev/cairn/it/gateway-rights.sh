@@ -14,10 +14,13 @@ nobody_gets_more_than_on_the_mount() {    # SEED
     on a "chgrp team /archive/shared; chmod 2770 /archive/shared; cairn gateway user list --json /archive >/root/users
         $python make /root/users $1; cairn snapshot create rights /archive
         $python probe_mount /root/users /archive .snapshots" >"$W/mount"
-    table probe_smb "$listing" >"$W/smb"
     table begin_team_work
-    nfs_guest "/usr/bin/$python probe_mount ${listing@Q} /run/nfs; /usr/bin/$python work_by_nfs ${listing@Q}"
+    table probe_smb "$listing" >"$W/smb" &
+    # The next grace period would wait for a client that has not unmounted.
+    nfs_guest "/usr/bin/$python probe_mount ${listing@Q} /run/nfs; /usr/bin/$python work_by_nfs ${listing@Q}
+        umount -iR /run/nfs"
     in_network "${guest[@]}" >"$W/nfs" || { tail "$W/nfs"; return 1; }
+    wait $!
     table compare "$W" "$(on a 'ganesha.nfsd -v' | grep -oP -m 1 'V\K\d+')"
     table end_team_work
 }

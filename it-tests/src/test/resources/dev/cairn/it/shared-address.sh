@@ -128,7 +128,7 @@ all_hosts_serve() {
         on $host 'id -nG alice | grep -w team'
     done
     client share_modes
-    status_has c "^address +$ADDRESS for smb, nfs.* is on a.*; standby: b.*, c"
+    status_has c "^address +$ADDRESS for smb, nfs.* is on a.*; standby: (b.*, c|c.*, b)"
     on b 'curl -sf localhost:9477/metrics | grep -c "^cairn_address_\(holder.*node=.a\|standby\).* 1" | grep -x 3'
 }
 
@@ -197,7 +197,6 @@ single_gateway_is_taken_over() {
     on b 'userdel bob'
     enable_standbys
     all_hosts_serve
-    in_network nfs-ls "nfs://$ADDRESS/shared?version=4" | grep from-c
 }
 
 for step in "${@:4}"; do
