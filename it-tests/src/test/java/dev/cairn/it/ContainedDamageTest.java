@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
@@ -20,20 +21,24 @@ class ContainedDamageTest {
     private static final int MAGIC = 'C' | ('M' << 8) | ('B' << 16) | ('1' << 24);
     private static final int KIND_AT = 10;
     private static final int ORDINAL_AT = 12;
-    private static final int ITEMS = 1;
+    static final int ITEMS = 1;
     private static final int INDEX = 2;
     private static final int BLOOM = 3;
     private static final Duration PATIENCE = Duration.ofSeconds(90);
 
     /// Flips a bit in these kinds of blocks of every run, live or not. Of the items, only the first block of a run is hit.
     private static void flip(TestVolume volume, Set<Integer> kinds) throws IOException {
-        try (var file = new RandomAccessFile(volume.state.resolve("meta.img").toFile(), "rw")) {
+        flip(volume.state.resolve("meta.img"), kinds, 0);
+    }
+
+    static void flip(Path image, Set<Integer> kinds, int itemsOrdinal) throws IOException {
+        try (var file = new RandomAccessFile(image.toFile(), "rw")) {
             var start = ByteBuffer.allocate(128).order(ByteOrder.LITTLE_ENDIAN);
             for (long at = 0; at < file.length(); at += MetadataBlock.BYTES) {
                 file.seek(at);
                 file.readFully(start.array());
                 int kind = start.get(KIND_AT);
-                if (start.getInt(0) == MAGIC && kinds.contains(kind) && (kind != ITEMS || start.getInt(ORDINAL_AT) == 0)) {
+                if (start.getInt(0) == MAGIC && kinds.contains(kind) && (kind != ITEMS || start.getInt(ORDINAL_AT) == itemsOrdinal)) {
                     file.seek(at + 100);
                     file.write(start.get(100) ^ 1);
                 }

@@ -13,6 +13,7 @@ import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.Paths;
+import dev.cairn.filesystem.ProjectTop;
 import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.values.Outcome;
@@ -122,6 +123,7 @@ public final class DeletedFiles {
         dir.touched(now);
         Inodes.store(tx, dir);
         Inodes.storeNew(tx, inode);
+        ProjectTop.passOn(tx, old, fresh, now);
         if (old.deleted()) {
             forget(tx, old);
         } else {

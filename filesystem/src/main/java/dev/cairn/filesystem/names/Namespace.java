@@ -19,6 +19,7 @@ import dev.cairn.filesystem.Entry;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
+import dev.cairn.filesystem.ProjectTop;
 import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.S3Gateway;
 import dev.cairn.filesystem.values.Creator;
@@ -345,6 +346,8 @@ public final class Namespace {
     private static void enter(Tx tx, Inode from, Inode to, Inode moved) {
         if (moved.home == from.ino) moved.home = to.ino;
         Retention.inherit(tx, moved, to);
+        // A tree takes its quota along.
+        if (ProjectTop.hasQuota(tx, moved, from)) return;
         // A project's total is what is below its directories. What cannot be counted anew at once stays outside.
         if (from.project == to.project || moved.project == to.project) return;
         if (moved.isDirectory() ? moved.entries > 0 : moved.nlink > 1) throw EXDEV.failure();

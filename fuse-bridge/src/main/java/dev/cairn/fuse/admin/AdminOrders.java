@@ -17,15 +17,18 @@ import dev.cairn.filesystem.values.Restored;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 
 /// Admin requests that change the volume, or wait for an archive.
 final class AdminOrders {
@@ -50,7 +53,12 @@ final class AdminOrders {
 
     static void setProject(AdminCall call, AdminReply.Builder reply) {
         var set = call.asked.getSetProject();
-        call.apply(OperationKind.SETATTR, tx -> Attributes.setProject(tx, inos(call, set.getInosList()), set.getProject()));
+        long[] inos = inos(call, set.getInosList());
+        changeInodes(call, OperationKind.SETATTR, inos, tx -> Attributes.setProject(tx, inos, set.getProject()));
+    }
+
+    private static void changeInodes(AdminCall call, OperationKind kind, long[] inos, Consumer<Tx> change) {
+        call.apply(kind, tx -> call.request.protection.changeInodes(tx, inos, () -> change.accept(tx)));
     }
 
     static void setRetention(AdminCall call, AdminReply.Builder reply) {
@@ -58,7 +66,7 @@ final class AdminOrders {
         if (set.getUntil() < 0) throw new AdminCall.Refusal(Errno.EINVAL, "there is no such time");
         long[] inos = inos(call, set.getInosList());
         writeBackMappings(call, inos);
-        call.apply(OperationKind.SETATTR, tx -> Retention.set(tx, inos, set.getUntil()));
+        changeInodes(call, OperationKind.SETATTR, inos, tx -> Retention.set(tx, inos, set.getUntil()));
     }
 
     /// What mappings have stored so far belongs to the retained contents. Taking the lock would not do: a machine can have dirty pages
@@ -84,13 +92,19 @@ final class AdminOrders {
         if (!ofXattrs && set.getTotal().getId() == 0) throw new AdminCall.Refusal(Errno.EINVAL, "root and project 0 cannot have limits");
         if (ofXattrs && call.read(OperationKind.STATFS, ReadTx::format) < Formats.V3)
             throw new AdminCall.Refusal(Errno.EINVAL, "limits of totl. sums need format 3; run 'cairn upgrade DIR'");
+        var owner = Total.of(set.getTotal()).message();
+        var question = ServerRequest.newBuilder()
+                .setGetTotals(GetTotals.newBuilder().setFirst(owner).setLast(owner).setLimited(true).setMost(1));
+        var before = call.run(OperationKind.STATFS, tx -> tx.ask(question)).getTotalsRead().getTotalsList();
         call.apply(OperationKind.SETATTR, tx -> tx.ask(ServerRequest.newBuilder().setSetLimits(set)));
+        before.forEach(former -> call.request.protection.limitsChanged(former, set.getTotal().getLimits()));
     }
 
     static void forgetNames(AdminCall call, AdminReply.Builder reply) {
         long given = call.asked.getForgetNames().getThrough();
         long through = given != 0 ? given : call.read(OperationKind.STATFS, ReadTx::horizon);
         boolean more = call.run(OperationKind.FORGET_NAMES, tx -> RemovedNames.forget(tx, through));
+        call.request.protection.forgotNames();
         reply.getForgetNamesBuilder().setThrough(through).setMore(more);
     }
 
@@ -195,7 +209,7 @@ final class AdminOrders {
                 from.hasCrtimeSec() ? time(from.getCrtimeSec(), from.getCrtimeNsec()) : null, from.hasProject() ? from.getProject() : null,
                 from.hasRetained() ? from.getRetained() : null);
         if (from.getRetained()) writeBackMappings(call, new long[] {call.ino()});
-        call.apply(OperationKind.RESTORE, tx -> Archive.restore(tx, call.ino(), restored));
+        changeInodes(call, OperationKind.RESTORE, new long[] {call.ino()}, tx -> Archive.restore(tx, call.ino(), restored));
         call.request.calls.kernelCache.attributesChanged(call.ino());
     }
 

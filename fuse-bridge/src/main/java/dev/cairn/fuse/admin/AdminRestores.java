@@ -52,7 +52,7 @@ final class AdminRestores {
         if (!(change.hasRestoreHold() ? call.request.buffer.isAboutSnapshotsDirectory() : isOfOwnUndo(call, change))) {
             call.requireOperator();
         }
-        var changed = call.request.calls.client.snapshots.change(change).toBuilder();
+        var changed = call.request.protection.changeSnapshots(change).toBuilder();
         reply.setSnapshotsChanged(changed.hasSnapshot() ? changed.setSnapshot(asSeenByCaller(call, changed.getSnapshot())) : changed);
         call.request.calls.kernelCache.attributesChanged(SnapshotNodes.DIRECTORY_NODE);
     }

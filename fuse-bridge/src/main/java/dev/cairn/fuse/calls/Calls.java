@@ -127,6 +127,7 @@ public final class Calls implements RequestHandler {
     public final Losses losses;
     /// The commands that have reported a change, until the node takes them for its events.
     public final BlockingQueue<CommandRecord> commands = new ArrayBlockingQueue<>(256);
+    public final Weakenings weakenings = new Weakenings();
     final Counter checksumErrors;
     final Prefetcher prefetcher;
     public final RunningReads runningReads = new RunningReads();

@@ -6,7 +6,6 @@ import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.OperationKind;
-import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Flags;
@@ -271,8 +270,8 @@ final class PlainCall implements Call {
                 rename(tx, RENAME2_BYTES, buffer.argU32(RENAME2_FLAGS), calls.has(POSIX_ACL));
             }
             case SETXATTR -> XattrCalls.set(request, tx, now);
-            case REMOVEXATTR -> Xattrs.remove(tx, node, XattrCalls.nameToChange(buffer, calls, 0), now);
-            case IOCTL -> Ioctls.setProject(buffer, tx);
+            case REMOVEXATTR -> XattrCalls.remove(request, tx, now);
+            case IOCTL -> request.protection.changeInodes(tx, new long[] {node}, () -> Ioctls.setProject(buffer, tx));
             default -> throw new IllegalStateException("opcode " + buffer.opcode() + " has a kind but no call");
         }
         if (attributeGuard != null) attributeGuard.changed(tx);
@@ -385,7 +384,7 @@ final class PlainCall implements Call {
         exchanges = (flags & Flags.RENAME_EXCHANGE) != 0;
         long fromDir = buffer.node(), toDir = buffer.argU64(RENAME_NEW_DIR);
         var replaced = Namespace.rename(tx, fromDir, from, toDir, to, flags, new Creator(buffer.uid(), buffer.gid(), 0, acls), now);
-        if (replaced != null) lost(tx, replaced);
+        if (replaced != null) lost(tx, replaced, toDir);
         if (calls.settings.cache().shared() && (StickyBit.isSet(tx, fromDir) || toDir != fromDir && StickyBit.isSet(tx, toDir))) {
             var target = exchanges ? Namespace.lookup(tx, fromDir, from) : replaced;
             requireJudged(StickyBit.ifProtected(buffer, tx, fromDir, Namespace.lookup(tx, toDir, to)),
@@ -409,7 +408,7 @@ final class PlainCall implements Call {
     }
 
     private void removed(Tx tx, Inode inode) {
-        lost(tx, inode);
+        lost(tx, inode, buffer.node());
         if (calls.settings.cache().shared()) requireJudged(StickyBit.ifProtected(buffer, tx, buffer.node(), inode), 0);
     }
 
@@ -420,7 +419,8 @@ final class PlainCall implements Call {
         if (!calls.stickyBit.wasSentBack(doubtful)) throw Errno.ESTALE.failure();
     }
 
-    private void lost(Tx tx, Inode inode) {
+    private void lost(Tx tx, Inode inode, long dir) {
+        request.protection.removed(tx, inode, dir);
         if (inode.nlink != 0) return;
         unlinked = inode;
         // A restore saves what it removes.

@@ -37,6 +37,8 @@ import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -61,6 +63,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv, Prefetc
     final LossCheck lossCheck;
     /// Of a read. It keeps the file's lock until the reply is sent.
     public final DataPlan plan = new DataPlan();
+    public final ProtectionRules protection = new ProtectionRules(this);
+    final List<Weakenings.Weakening> weakenedByAttempt = new ArrayList<>();
     private final ReplyLine line;
     private final KillWatch.Watched watched;
     private final RequestOperation operation;

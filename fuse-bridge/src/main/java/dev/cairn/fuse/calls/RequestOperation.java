@@ -69,6 +69,7 @@ final class RequestOperation extends AwaitedOperation {
     }
 
     private void attempt(Tx tx) {
+        request.weakenedByAttempt.clear();
         try {
             super.run(tx);
         } catch (NotReady | Errno.Failure e) {
@@ -86,6 +87,7 @@ final class RequestOperation extends AwaitedOperation {
     public void done() {
         Errno outcome = Errno.EIO;
         if (hold() != Hold.READ && kind != OperationKind.NOTE_ACCESS) request.lossCheck.changed();
+        if (!request.weakenedByAttempt.isEmpty()) request.weakenedByAttempt.forEach(request.calls.weakenings::add);
         try {
             done.accept(result());
             outcome = null;

@@ -66,6 +66,7 @@ public final class SnapshotAccess {
             int mode = (valid & FuseProtocol.FATTR_MODE) != 0 ? buffer.argU32(FuseProtocol.SETATTR_MODE) : before.mode;
             int uid = (valid & FuseProtocol.FATTR_UID) != 0 ? buffer.argU32(FuseProtocol.SETATTR_UID) : first ? buffer.uid() : before.uid;
             int gid = (valid & FuseProtocol.FATTR_GID) != 0 ? buffer.argU32(FuseProtocol.SETATTR_GID) : before.gid;
+            request.protection.changesSnapshotAccess(before, mode, uid, gid);
             var value = Integer.toOctalString(mode & ACCESS_BITS) + " " + Integer.toUnsignedLong(uid) + " " + Integer.toUnsignedLong(gid);
             Xattrs.set(tx, Inode.ROOT_INO, ATTRIBUTE, value.getBytes(StandardCharsets.US_ASCII), 0, false, Time.now());
             return null;

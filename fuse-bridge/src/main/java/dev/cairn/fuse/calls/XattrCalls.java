@@ -35,8 +35,15 @@ final class XattrCalls {
         // Before Linux 5.13 the kernel does not say whether a stranger to the file's group sets the ACL.
         boolean killSgid = nameAt == SETXATTR_BYTES ? (buffer.argU32(SETXATTR_EXT_FLAGS) & SETXATTR_ACL_KILL_SGID) != 0
                 : startsWith(name, 0, ACL_PREFIX) && !request.isMember(Attributes.get(tx, buffer.node()).gid);
-        Xattrs.set(tx, buffer.node(), name, buffer.bytes(nameAt + name.length + 1, size), buffer.argU32(SETXATTR_FLAGS),
-                killSgid, now);
+        var value = buffer.bytes(nameAt + name.length + 1, size);
+        if (startsWith(name, 0, TAGGED_PREFIX)) request.protection.changesXattr(tx, name, value);
+        Xattrs.set(tx, buffer.node(), name, value, buffer.argU32(SETXATTR_FLAGS), killSgid, now);
+    }
+
+    static void remove(Request request, Tx tx, Time now) {
+        var name = nameToChange(request.buffer, request.calls, 0);
+        if (startsWith(name, 0, TAGGED_PREFIX)) request.protection.changesXattr(tx, name, null);
+        Xattrs.remove(tx, request.buffer.node(), name, now);
     }
 
     static void get(RequestBuffer buffer, Calls calls, ReadTx tx) {
@@ -55,7 +62,7 @@ final class XattrCalls {
     }
 
     /// Tags are root's: what they bring about is seen by all.
-    static byte[] nameToChange(RequestBuffer buffer, Calls calls, int at) {
+    private static byte[] nameToChange(RequestBuffer buffer, Calls calls, int at) {
         var name = name(buffer, calls, at);
         if (startsWith(name, 0, TAGGED_PREFIX) && !Privileges.isRoot(buffer)) throw Errno.EPERM.failure();
         return name;

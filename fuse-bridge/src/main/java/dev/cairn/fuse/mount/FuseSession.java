@@ -10,6 +10,7 @@ import dev.cairn.fuse.calls.Durability;
 import dev.cairn.fuse.calls.FailedWriteBacks;
 import dev.cairn.fuse.calls.Losses;
 import dev.cairn.fuse.calls.RequestPause;
+import dev.cairn.fuse.calls.Weakenings;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.DeviceReaders;
 import dev.cairn.fuse.transport.KernelCache;
@@ -464,5 +465,9 @@ public final class FuseSession {
     /// See [Calls#commands].
     public Queue<CommandRecord> commands() {
         return calls.commands;
+    }
+
+    public Weakenings weakenings() {
+        return calls.weakenings;
     }
 }

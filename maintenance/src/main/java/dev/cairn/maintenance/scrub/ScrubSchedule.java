@@ -101,4 +101,9 @@ public record ScrubSchedule(int everyDays, long finishedSeconds, ScrubReport own
                 : Optional.of("no scrub has read the whole volume for %d days, and one is due every %d"
                         .formatted(TimeUnit.SECONDS.toDays(nowSeconds - lastSeconds()), everyDays));
     }
+
+    /// A period under which no scrub would be overdue now.
+    public long daysThatSuffice() {
+        return Math.max(3, Math.ceilDiv(TimeUnit.SECONDS.toDays(nowSeconds - lastSeconds()), DEFAULT_DAYS)) * DEFAULT_DAYS;
+    }
 }

@@ -26,6 +26,7 @@ import picocli.CommandLine.Model.OptionSpec;
 /// Describes the running command for the events, without its secrets.
 ///
 /// A node knows which orders over HTTP change the volume. The commands that work through a mount or on a stopped volume are listed here.
+/// The mount records a weakened protection by itself, whichever program asks: see [dev.cairn.fuse.calls.ProtectionRules].
 @NullMarked
 public final class CommandHistory {
     /// Each with the arguments of which one makes it a change. Without any, it always is one.
@@ -33,7 +34,7 @@ public final class CommandHistory {
                     "snapshot hold", "snapshot release",
                     "snapshot guard", "snapshot alarm: --dismiss --limit",
                     "snapshot schedule: --hourly --daily --monthly --pause --resume",
-                    "changes: --forget", "quota: set change remove", "project",
+                    "changes: --forget", "quota: set change remove", "project", "retain: --until --end",
                     "tier add", "tier remove", "tier forget", "tier key change", "tier confirm", "tier settings: --apply",
                     "mirror pull: --resync", "mirror promote", "mirror forget",
                     "gateway enable", "gateway disable", "gateway move", "gateway reload", "gateway user add", "gateway user remove",

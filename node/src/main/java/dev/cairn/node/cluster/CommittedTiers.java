@@ -8,8 +8,10 @@ import dev.cairn.filesystem.feed.Listing;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.transaction.items.Items;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.TreeMap;
 import java.util.regex.Pattern;
 
 /// Lists the volume's tiers from committed items. Unlike [TierDirectory] it takes no locks, so it neither waits for a silent mount nor
@@ -30,6 +32,14 @@ public final class CommittedTiers {
         return tiers.stream().flatMap(dir -> Listing.first(items, dir, ENTRIES_MAX).stream())
                 .filter(tier -> find(items, tier.ino(), "policy.conf").isPresent())
                 .map(tier -> new Listed(text(tier), index(items, tier), tier.ino())).toList();
+    }
+
+    /// By the tier's name, a text that changes whenever its policy file is written or replaced.
+    public static Map<String, String> policyVersions(Items items, List<Listed> tiers) {
+        var versions = new TreeMap<String, String>();
+        tiers.forEach(tier -> find(items, tier.dir, TierDirectory.POLICY).flatMap(ino -> Listing.inode(items, ino))
+                .ifPresent(file -> versions.put(tier.name, file.ino + "." + file.dataVersion)));
+        return versions;
     }
 
     /// Whether files refer to objects of a tier with this number. Other programs may have totals under the same number.

@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 
@@ -37,6 +38,7 @@ public final class SpaceTrend {
     /// A warning ends only well away from its beginning, or a volume at the limit would send mail all day.
     private static final Duration STILL_SOON = Duration.ofDays(21);
     private static final int MARGIN_PERCENT = 1;
+    private static final double ADVICE_SLACK_PERCENT = 0.5;
 
     private record Growth(long bytes, Duration during) {
         Duration timeToFill(long freeBytes) {
@@ -88,9 +90,10 @@ public final class SpaceTrend {
         double limit = keptFreePercent.isEmpty() ? warnPercent : Math.max(warnPercent, 100 - keptFreePercent.getAsInt() / 2.0);
         var before = raised.remove(kind);
         boolean grows = growth.bytes > 0 && growth.during.compareTo(RATE_AFTER) >= 0;
-        boolean isAbove = percent >= limit - (before == Cause.ABOVE_LIMIT ? Math.min(MARGIN_PERCENT, (100 - limit) / 2) : 0);
-        boolean isSoon = grows && keptFreePercent.isEmpty() && samples.size() >= FORECAST_SAMPLES_MIN
-                && growth.timeToFill(freeBytes).compareTo(before == null ? SOON : STILL_SOON) < 0;
+        boolean isAbove = percent >= (before == Cause.ABOVE_LIMIT ? endPercent(limit) : limit);
+        boolean forecastHolds = grows && keptFreePercent.isEmpty() && samples.size() >= FORECAST_SAMPLES_MIN
+                && growth.timeToFill(freeBytes).compareTo(STILL_SOON) < 0;
+        boolean isSoon = forecastHolds && (before != null || growth.timeToFill(freeBytes).compareTo(SOON) < 0);
         if (limit >= 100 || !(isAbove || isSoon)) {
             return Optional.empty();
         }
@@ -100,7 +103,15 @@ public final class SpaceTrend {
                 + (keptFreePercent.isEmpty() ? "" : ", although a tier should keep %d%% free".formatted(keptFreePercent.getAsInt()))
                 + (grows ? "; at the rate of the last %s, that lasts %s".formatted(Ages.text(growth.during), days(growth, freeBytes)) : "")
                 + (space.getSnapshots() == 0 ? "" : "; only snapshots hold " + Bytes.human(space.getSnapshots() * space.getBlockBytes()));
-        return Optional.of(new Condition(Name.NEARLY_FULL, what).about(Subject.Kind.SPACE.named(kind).because(cause)));
+        // Only 100 ends a forecast. The volume may grow a little before the operator reads the advice.
+        int advisedPercent = IntStream.of(95, 98, 99)
+                .filter(higher -> !forecastHolds && percent + ADVICE_SLACK_PERCENT < endPercent(higher)).findFirst().orElse(100);
+        return Optional.of(new Condition(Name.NEARLY_FULL, what, Condition.ofNearlyFull(advisedPercent))
+                .about(Subject.Kind.SPACE.named(kind).because(cause)));
+    }
+
+    private static double endPercent(double limitPercent) {
+        return limitPercent - Math.min(MARGIN_PERCENT, (100 - limitPercent) / 2);
     }
 
     private static String days(Growth growth, long freeBytes) {

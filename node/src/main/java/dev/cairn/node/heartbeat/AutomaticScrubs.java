@@ -55,8 +55,8 @@ final class AutomaticScrubs {
     }
 
     Optional<Condition> overdue(CopiesReport report) {
-        return volume.mounted().flatMap(mount -> schedule(report, mount.scrubber).overdue())
-                .map(what -> new Condition(Condition.Name.SCRUB_OVERDUE, what));
+        return volume.mounted().map(mount -> schedule(report, mount.scrubber)).flatMap(schedule -> schedule.overdue()
+                .map(what -> new Condition(Condition.Name.SCRUB_OVERDUE, what, Condition.ofOverdueScrub(schedule.daysThatSuffice()))));
     }
 
     /// May wait for the server and for the state directory.

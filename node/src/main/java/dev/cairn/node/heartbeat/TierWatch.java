@@ -2,7 +2,9 @@ package dev.cairn.node.heartbeat;
 
 import dev.cairn.node.cluster.CommittedMirrors;
 import dev.cairn.node.cluster.CommittedTiers;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.gateway.GatewayWatch;
+import dev.cairn.node.notify.KnownSettings;
 import dev.cairn.node.status.Condition;
 import dev.cairn.node.status.Subject;
 import dev.cairn.node.volume.LocalVolume;
@@ -49,8 +51,9 @@ final class TierWatch implements AutoCloseable {
 
     private final LocalVolume volume;
     private final ExecutorService reader = Threads.pool("cairn-tier-watch", 1);
-    /// Only the reader's thread uses it.
+    // Only the reader's thread uses these two.
     private final Map<CommittedTiers.Listed, Backlog> backlogs = new HashMap<>();
+    private final KnownSettings policies;
     private volatile Optional<NodeSummary.Tiers> tiers = Optional.empty();
     private volatile List<Condition> found = List.of();
     // Guarded by this.
@@ -60,6 +63,7 @@ final class TierWatch implements AutoCloseable {
 
     TierWatch(LocalVolume volume) {
         this.volume = volume;
+        policies = KnownSettings.ofTiers(new StateDirectory(volume.config.state()));
     }
 
     /// Empty until the first reading.
@@ -103,6 +107,9 @@ final class TierWatch implements AutoCloseable {
     private void read(Items items) {
         var listed = CommittedTiers.list(items);
         backlogs.keySet().retainAll(listed);
+        if (!volume.devices().isReader()) {
+            volume.events.addAll(policies.observePolicies(CommittedTiers.policyVersions(items, listed)));
+        }
         var summaries = NodeSummary.Tiers.newBuilder();
         GatewayWatch.addressIn(items).ifPresent(summaries::setSharedAddress);
         var conditions = new ArrayList<Condition>();

@@ -1,6 +1,7 @@
 package dev.cairn.node.notify;
 
 import dev.cairn.filesystem.feed.Listing;
+import dev.cairn.fuse.calls.Weakenings;
 import dev.cairn.link.Link;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.config.StateDirectory;
@@ -24,7 +25,7 @@ import org.jspecify.annotations.NullMarked;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// Makes events of this node's commands and of its server's evictions, and exchanges them with the slots.
+/// Makes events of this node's commands, weakened protections and evictions, and exchanges them with the slots.
 ///
 /// A node without a slot sends nothing unless it has news or somebody looks. A read-only client takes no part.
 @NullMarked
@@ -38,6 +39,7 @@ public final class EventRelay implements AutoCloseable {
     private final Worker worker = new Worker("shared-events", Duration.ofSeconds(1), this::step);
     /// Of the last mount, which may have ended since.
     private volatile Queue<CommandRecord> commands = new ArrayDeque<>();
+    private volatile Weakenings weakenings = new Weakenings();
     /// What a slot is known to have.
     private volatile List<SharedEvent> confirmed = List.of();
     // Only the worker uses these.
@@ -52,6 +54,7 @@ public final class EventRelay implements AutoCloseable {
         file = new SharedEventFile(state);
         stored = file.read();
         volume.events.addAll(stored);
+        KnownSettings.ofNode(state, volume.config, volume.summaries.nodeId()).forEach(this::add);
     }
 
     public void start() {
@@ -70,9 +73,15 @@ public final class EventRelay implements AutoCloseable {
         }
     }
 
-    /// Records the commands that have reported to the mount.
+    /// Records the commands that have reported to the mount, and what the mount itself has seen.
     public void takeCommands() {
-        volume.mounted().ifPresent(mount -> commands = mount.session.commands());
+        volume.mounted().ifPresent(mount -> {
+            commands = mount.session.commands();
+            weakenings = mount.session.weakenings();
+        });
+        for (var one : weakenings.take()) {
+            add(SharedEventFile.event(one, one.ino() == 0 ? "" : pathOf(one.ino()), volume.summaries.nodeId(), Instant.now()));
+        }
         for (var command = commands.poll(); command != null; command = commands.poll()) {
             record(command);
         }

@@ -1,5 +1,6 @@
 package dev.cairn.node.notify;
 
+import dev.cairn.fuse.calls.Weakenings.Weakening;
 import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.ClusterEvent;
@@ -15,6 +16,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Instant;
 import java.util.List;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.slf4j.Logger;
@@ -51,6 +53,18 @@ public record SharedEventFile(StateDirectory state) {
         var what = Redaction.withDetails((topic + " " + String.join(" ", command.getArgumentsList())).strip(),
                 String.join(" ", command.getPathsList()));
         return shared(command.getId(), topic, EventRules.event("command", "", what).setNode(node).setUser(command.getUser()), now);
+    }
+
+    static SharedEvent event(Weakening one, String path, String node, Instant now) {
+        var user = one.uid() == 0 ? "root" : "uid " + Integer.toUnsignedString(one.uid());
+        var what = "%s on %s %s%s".formatted(user, node, one.what(), one.times() == 1 ? "" : ", %d times".formatted(one.times()));
+        return shared(ThreadLocalRandom.current().nextLong(), "%s on %s weakened %s".formatted(user, node, one.topic()),
+                EventRules.event("protection", "", Redaction.withDetails(what, path)).setNode(node).setUser(user), now);
+    }
+
+    /// For a change whose author is unknown.
+    static SharedEvent event(long id, String topic, String what, Instant now) {
+        return shared(id, topic, EventRules.event("protection", "", what), now);
     }
 
     /// Clients that fall asleep have a topic of their own, because they do so every night.

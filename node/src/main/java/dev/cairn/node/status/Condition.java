@@ -19,6 +19,9 @@ public record Condition(Name name, String what, String action, List<ConditionSub
     /// A node sends its conditions to the others every second.
     private static final int SUBJECTS_MAX = 200;
 
+    private static final String MAKE_ROOM = "delete something, add a disk with 'cairn device add PATH DIR', or enlarge the device and "
+            + "run 'cairn resize DIR'. A cluster needs new room on as many machines as it keeps copies";
+
     public enum Severity { WARNING, CRITICAL }
 
     public Condition(Name name, String what, String action) {
@@ -167,14 +170,11 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         RESTRICTIONS_LOST(Severity.WARNING, "restart each named service or container, and give its unit Requires= and After= on the "
                 + "node's unit; on the host, mount the named directory again, or run 'cairn restart DIR' to do without it"),
         /// Metadata space is used up.
-        METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, add a disk with "
-                + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
+        METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: " + MAKE_ROOM),
         /// Data space is used up.
-        DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, add a disk with "
-                + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
-        /// The volume is 90% full, or will be full within 14 days at the recent rate.
-        NEARLY_FULL(Severity.WARNING, "raise the limit with 'cairn copies --warn-full 95 DIR', or make room: "
-                + "delete something, add a disk with 'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
+        DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: " + MAKE_ROOM),
+        /// The volume is 90% full, or will be full within 14 days at the recent rate. `status` names a limit that ends the warning.
+        NEARLY_FULL(Severity.WARNING, ofNearlyFull(95)),
         /// Some damage is known only by its count, and no scrub has read the volume since.
         DAMAGE_UNLISTED(Severity.WARNING, "wait for the scrub that has begun, which lists the damage again; "
                 + "'cairn scrub status DIR' shows how far it is"),
@@ -189,9 +189,8 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         /// Five commits of the last five minutes have taken over 5 s.
         COMMIT_SLOW(Severity.WARNING, "each fsync waits as long: 'cairn device list DIR' shows the latency of each disk; "
                 + "also look at the network, and at what else uses the disks"),
-        /// The scheduled scrub is 15 days late.
-        SCRUB_OVERDUE(Severity.WARNING, "bring back devices that are out, and run 'cairn scrub start DIR'; "
-                + "'cairn scrub schedule --days 90 DIR' allows more time"),
+        /// The scheduled scrub is 15 days late. `status` names a number of days that ends the warning.
+        SCRUB_OVERDUE(Severity.WARNING, ofOverdueScrub(90)),
         /// Stores through a mapping were lost within the last day.
         WRITE_BACK_FAILED(Severity.WARNING, "remove the cause, then check or restore the files; the log names each of them"),
         /// A soft quota is exceeded.
@@ -261,6 +260,18 @@ public record Condition(Name name, String what, String action, List<ConditionSub
         public String text() {
             return name().toLowerCase(java.util.Locale.ROOT).replace('_', '-');
         }
+    }
+
+    /// @param warnPercent a limit that ends the warning
+    public static String ofNearlyFull(int warnPercent) {
+        return (warnPercent < 100 ? "raise the limit" : "turn this warning off")
+                + " with 'cairn copies --warn-full %d DIR', or make room: ".formatted(warnPercent) + MAKE_ROOM;
+    }
+
+    /// @param everyDays a period that ends the warning
+    public static String ofOverdueScrub(long everyDays) {
+        return "bring back devices that are out, and run 'cairn scrub start DIR'; "
+                + "'cairn scrub schedule --days %d DIR' allows more time".formatted(everyDays);
     }
 
     public static Condition of(SlotTrouble trouble) {

@@ -23,9 +23,36 @@ class TrendsTest {
     private long nowSec = 1_000_000;
 
     private List<String> atPercent(double percent) {
+        return conditionsAt(percent).stream().map(Condition::what).toList();
+    }
+
+    private List<Condition> conditionsAt(double percent) {
         var report = SpaceReport.newBuilder();
         report.getDataBuilder().setBlockBytes(1 << 20).setUsed(Math.round(1024 * percent)).setFree(Math.round(1024 * (100 - percent)));
-        return space.observe(report.build(), copies.build(), tiers, nowSec).stream().map(Condition::what).toList();
+        return space.observe(report.build(), copies.build(), tiers, nowSec);
+    }
+
+    private void followAdvice(double percent) {
+        var advice = conditionsAt(percent).getFirst().action();
+        copies.getPolicyBuilder().setWarnFullPercent(Integer.parseInt(advice.replaceFirst(".*--warn-full (\\d+).*", "$1")));
+        assertThat(atPercent(percent)).as(advice).isEmpty();
+    }
+
+    @Test
+    void the_advised_limit_ends_the_warning_however_full_the_volume_is() {
+        for (int permille = 901; permille <= 1000; permille++) {
+            copies.clearPolicy();
+            followAdvice(permille / 10.0);
+            assertThat(copies.getPolicy().getWarnFullPercent() < 100).isEqualTo(permille < 980);
+        }
+    }
+
+    @Test
+    void the_advised_limit_ends_a_forecast_too() {
+        for (int hour = 0; hour < 60; hour++, nowSec += 3600) {
+            atPercent(hour / 2.0);
+        }
+        followAdvice(30);
     }
 
     @Test

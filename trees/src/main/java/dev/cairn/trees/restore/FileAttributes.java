@@ -9,6 +9,7 @@ import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.SetProject;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.trees.tree.Metadata;
+import dev.cairn.trees.tree.TreeProjects;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -170,6 +171,9 @@ final class FileAttributes {
         }
         if (uid == 0) {
             FileContents.client(made).ask(AdminRequest.newBuilder().setSetProject(SetProject.newBuilder().setProject(project)));
+            if (TreeProjects.isMarked(saved, SnapshotNodes.ino(saved.status().ino()), project)) {
+                TreeProjects.markTop(made, project);
+            }
         }
         return uid == 0;
     }

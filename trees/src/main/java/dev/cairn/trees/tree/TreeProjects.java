@@ -2,6 +2,7 @@ package dev.cairn.trees.tree;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.ProjectTop;
 import dev.cairn.fuse.admin.AdminClient;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.proto.AdminRequest;
@@ -19,7 +20,7 @@ import org.jspecify.annotations.Nullable;
 /// Knows which directory a tree quota's project belongs to.
 ///
 /// A tree's project normally has the inode number of its top. But a promotion and a tier's restore bring ids from a volume with other
-/// inode numbers. A top with any other id therefore has a hidden xattr, by which it is found.
+/// inode numbers, and a restored directory has a new number. Such a top is marked: see [ProjectTop].
 @NullMarked
 public record TreeProjects(AdminClient volume) {
     /// The ids from here up to 2^32 are far from small inode numbers and from those that people choose, and lsattr can still show them.
@@ -28,12 +29,15 @@ public record TreeProjects(AdminClient volume) {
     /// Makes [#topOf] find the directory.
     public static void markTop(HeldFile dir, long project) throws IOException {
         if (dir.status().ino() != project) {
-            dir.setXattr(xattrOfTop(project), ByteBuffer.wrap(new byte[1]));
+            dir.setXattr(ProjectTop.xattr(project), ByteBuffer.wrap(new byte[1]));
         }
     }
 
-    private static String xattrOfTop(long project) {
-        return "cairn.hide.srch.project-top." + Long.toUnsignedString(project);
+    /// Whether [#topOf] would consider the directory.
+    ///
+    /// @param ino the directory's number in the live volume
+    public static boolean isMarked(HeldFile dir, long ino, long project) throws IOException {
+        return ino == project || dir.xattr(ProjectTop.xattr(project)) != null;
     }
 
     /// The id that a directory tries after a taken one. A repeated command gets the same result.
@@ -44,9 +48,10 @@ public record TreeProjects(AdminClient volume) {
 
     /// Returns the top's path from the volume's root, or null if the project is no tree's own. Only root may ask.
     public @Nullable String topOf(long project) throws IOException {
-        var search = SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(xattrOfTop(project)));
+        var search = SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(ProjectTop.xattr(project)));
         var candidates = new ArrayList<>(volume.ask(AdminRequest.newBuilder().setSearchXattrs(search)).getSearchXattrs().getInosList());
-        candidates.add(project);
+        // The original comes before a copy that a restore has made beside it.
+        candidates.addFirst(project);
         for (long ino : candidates) {
             // An id need not be the number of any inode, and the reply is then empty.
             var stat = volume.call(AdminRequest.newBuilder().setIno(ino).setStatMore(StatMore.getDefaultInstance())).getStatMore();

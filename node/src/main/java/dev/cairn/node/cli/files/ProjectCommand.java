@@ -1,11 +1,9 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.proto.SetProject;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -22,23 +20,15 @@ final class ProjectCommand extends VolumeCommand {
     @Parameters(index = "1", paramLabel = "DIR", description = "The directory, or a file.")
     Path path;
 
-    @Option(names = {"-r", "--recursive"}, description = "Include the existing files and directories below it.")
+    @Option(names = {"-r", "--recursive"}, description = "Include the existing files and directories below it, except for trees with a quota.")
     boolean recursive;
 
     @Override
     public void run() throws IOException {
         long project = Owners.project(this, id);
-        var top = environment().absolute(path);
-        if (recursive) setBelow(this, top, project);
-        else set(this, top, project, List.of());
-    }
-
-    static void setBelow(VolumeCommand command, Path top, long project) throws IOException {
-        FilesBelow.change(top, _ -> false, (at, inos) -> set(command, at, project, inos));
-    }
-
-    private static void set(VolumeCommand command, Path at, long project, List<Long> inos) {
-        command.ask(at, request -> request.setSetProject(SetProject.newBuilder().setProject(project).addAllInos(inos)));
+        var change = new ProjectChange(this, environment().absolute(path), project, false);
+        if (recursive) change.applyToTree();
+        else change.applyToTop();
     }
 
     @Override

@@ -78,6 +78,7 @@ final class QuotaCommand extends TotalsCommand {
         var former = totals(mount, key, key, true).stream().map(TotalCounts::getLimits).findFirst().orElse(Limits.getDefaultInstance());
         total.setLimits(action == Action.change ? withGiven(former.toBuilder()) : given);
         ask(mount, request -> request.setSetLimits(SetLimits.newBuilder().setTotal(total)));
+        if (tree != null && total.getLimits().equals(Limits.getDefaultInstance())) new QuotaTree(this, mount).warnIfOutsideOuterQuota();
         if (json) printJson(mount, total.build());
         else report(tree == null ? name(total.build()) : FileNames.text(mount), words(former), words(total.getLimits()));
     }

@@ -1,10 +1,12 @@
 package dev.cairn.node.cli.files;
 
+import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.config.Advice;
 import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.SumTree;
 import dev.cairn.proto.TotalCounts;
@@ -33,10 +35,24 @@ record QuotaTree(VolumeCommand command, Path top) {
                 TreeProjects.markTop(held, project);
             }
             if (dir.getProject() == 0) {
-                ProjectCommand.setBelow(command, top, project);
+                new ProjectChange(command, top, project, true).applyToTree();
             }
         }
         return project;
+    }
+
+    /// A tree keeps its project when its limits end, and so stays outside the quota around it.
+    void warnIfOutsideOuterQuota() {
+        var dir = command.statMore(top);
+        if (dir.getIno() == Inode.ROOT_INO) {
+            return;
+        }
+        command.tryAsk(top.resolve(".."), request -> request.setStatMore(StatMore.getDefaultInstance()))
+                .map(reply -> reply.getStatMore().getProject())
+                .filter(outer -> outer != dir.getProject() && !totals(outer, true).isEmpty())
+                .ifPresent(outer -> command.progress().warn(
+                        "%s has no limits now, and does not count for the quota above it; 'cairn project %s -r %s' makes it count"
+                                .formatted(top, Long.toUnsignedString(outer), Advice.quote(top))));
     }
 
     /// Limits without files may wait for a tree that a promotion or a restore will bring. But an operator who has taken a tree out of its

@@ -222,27 +222,28 @@ public final class OperatorDesk {
         }
     }
 
-    /// A pair can get a second copy of its metadata, and nothing else.
+    /// A pair can get a second copy of its metadata, a schedule of scrubs and a limit for `nearly-full`, and nothing else.
     private void changePair(DecisionDraft draft, ManageCopies order) throws Refusal {
         var policy = checked(order.getPolicy());
-        if (policy.hasScrubEveryDays()
-                && policy.toBuilder().clearScrubEveryDays().clearReserveDeclined().build().equals(CopyPolicy.getDefaultInstance())) {
-            if (state.format() < Formats.V4) {
-                throw new Refusal("a volume of an older format has no schedule of scrubs; run 'cairn upgrade DIR' first");
-            }
-            if (!order.getDryRun()) {
-                maps.change(draft, ChunkMapDelta.newBuilder().setPolicy(policy));
-            }
-            return;
+        var kept = CopyPolicy.newBuilder().setWarnFullPercent(policy.getWarnFullPercent());
+        if (policy.hasScrubEveryDays()) {
+            kept.setScrubEveryDays(policy.getScrubEveryDays());
         }
-        if (order.getAddCount() > 0 || order.getRemoveCount() > 0 || policy.getDataCopies() > 1
-                || policy.getMetadataCopies() != Spread.METADATA_COPIES_MIN) {
-            throw new Refusal("the volume has only the two devices that it was made with; give it a disk with 'cairn device add PATH DIR', "
-                    + "or further machines with 'cairn up --listen ADDR DIR'");
+        if (!order.hasPolicy() || !policy.toBuilder().clearReserveDeclined().build().equals(kept.build())) {
+            if (order.getAddCount() > 0 || order.getRemoveCount() > 0 || policy.getDataCopies() > 1
+                    || policy.getMetadataCopies() != Spread.METADATA_COPIES_MIN) {
+                throw new Refusal("the volume has only the two devices that it was made with; give it a disk with "
+                        + "'cairn device add PATH DIR', or further machines with 'cairn up --listen ADDR DIR'");
+            }
+            var refusal = mirror.addSecondCopy(draft, order.getDryRun());
+            if (refusal.isPresent()) {
+                throw new Refusal(refusal.get());
+            }
+        } else if (state.format() < Formats.V4) {
+            throw new Refusal("a volume of an older format has no place for this setting; run 'cairn upgrade DIR' first");
         }
-        var refusal = mirror.addSecondCopy(draft, order.getDryRun());
-        if (refusal.isPresent()) {
-            throw new Refusal(refusal.get());
+        if (!order.getDryRun() && state.format() >= Formats.V4 && !kept.build().equals(maps.map().policy())) {
+            maps.change(draft, ChunkMapDelta.newBuilder().setPolicy(kept));
         }
     }
 

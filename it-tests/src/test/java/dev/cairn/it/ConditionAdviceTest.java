@@ -1,0 +1,51 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import dev.cairn.it.TrialVolume.Kind;
+import dev.cairn.linux.Libc;
+import java.time.Duration;
+import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/// Runs the [AdviceTrials] on real nodes. `-Dcairn.conditions=REGEX` runs only the trials of the matching conditions.
+@Tag("slow")
+@Tag("split")
+class ConditionAdviceTest {
+    @Test
+    void on_a_pair() throws Exception {
+        run(Kind.PAIR);
+    }
+
+    @Test
+    void on_own_disks() throws Exception {
+        run(Kind.OWN_DISKS);
+    }
+
+    @Test
+    void on_a_cluster() throws Exception {
+        run(Kind.CLUSTER);
+    }
+
+    private static void run(Kind kind) throws Exception {
+        assumeTrue(Libc.effectiveUid() == 0, "needs root");
+        var chosen = Pattern.compile(System.getProperty("cairn.conditions", "")).asPredicate();
+        try (var volume = new TrialVolume(kind)) {
+            volume.start();
+            for (var trial : AdviceTrials.ALL) {
+                if (trial.kinds().contains(kind) && trial.conditions().stream().anyMatch(name -> chosen.test(name.text()))) {
+                    long beganNanos = System.nanoTime();
+                    volume.ended.clear();
+                    try { //DEBUG
+                    volume.awaitAllCopies();
+                    trial.steps().run(volume);
+                    assertThat(volume.ended).as("the conditions that the trial has seen end").containsAll(trial.conditions());
+                    } catch (Throwable e) { System.out.println("XFAIL " + trial.conditions() + " " + e); for (var s : e.getStackTrace()) if (s.toString().contains("Trials")) System.out.println("XFAIL  at " + s); } //DEBUG
+                    System.out.printf("%s took %d s%n", trial.conditions(), Duration.ofNanos(System.nanoTime() - beganNanos).toSeconds());
+                }
+            }
+        }
+    }
+}

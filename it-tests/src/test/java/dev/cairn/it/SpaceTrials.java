@@ -1,0 +1,115 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.it.TrialVolume.Kind;
+import dev.cairn.node.status.Condition.Name;
+import java.io.IOException;
+import java.nio.file.Files;
+
+/// The [AdviceTrials] of a volume or a quota that fills.
+final class SpaceTrials {
+    private SpaceTrials() {}
+
+    /// Adds to the file `ballast` until so much of the data space is used.
+    private static void fill(TrialVolume volume, double percent) {
+        // The space of deleted files returns with a delay, and the size follows the metadata's needs.
+        Scratch.eventually(() -> {
+            volume.run("sync DIR");
+            var space = Files.getFileStore(volume.main.mount);
+            long bytes = space.getUsableSpace() - (long) (space.getTotalSpace() * (100 - percent) / 100);
+            if (bytes > space.getTotalSpace() / 200) {
+                volume.shell("touch ballast; fallocate -o $(stat -c %%s ballast) -l %d ballast".formatted(bytes));
+            }
+            assertThat(bytes).isLessThanOrEqualTo(space.getTotalSpace() / 200);
+        });
+    }
+
+    private static void fillUp(TrialVolume volume) {
+        assertThat(volume.shell("dd if=/dev/zero of=rest bs=64K 2>&1 || true; sync rest")).contains("No space left");
+    }
+
+    static void softQuota(TrialVolume volume) {
+        volume.run("quota set --user 1234 --soft-size 1M DIR");
+        volume.shell("head -c 2M /dev/zero >large; chown 1234 large; sync large");
+        assertThat(volume.follow(volume.await(Name.LIMIT_EXCEEDED), "quota list")).contains("1234");
+        volume.run("quota change --user 1234 --soft-size 3M DIR");
+        volume.awaitEnd(Name.LIMIT_EXCEEDED);
+        volume.shell("rm large");
+    }
+
+    static void fullData(TrialVolume volume) {
+        fill(volume, 96);
+        volume.follow(volume.await(Name.NEARLY_FULL), "copies --warn-full");
+        volume.awaitEnd(Name.NEARLY_FULL);
+        volume.run("copies --warn-full 0 DIR");
+        volume.await(Name.NEARLY_FULL);
+        fillUp(volume);
+        volume.await(Name.DATA_LOW);
+        volume.shell("rm ballast rest");
+        volume.awaitEnd(Name.DATA_LOW, Name.NEARLY_FULL);
+    }
+
+    /// On disks, the metadata can run out only when the data has taken the rest.
+    static void fullMetadata(TrialVolume volume) {
+        if (volume.kind != Kind.PAIR) {
+            fill(volume, 90);
+            fillUp(volume);
+        }
+        volume.shell("mkdir notes");
+        // A merge may win some room back.
+        Scratch.eventually(() -> {
+            volume.shell("""
+                    python3 -c '
+                    import os, tempfile
+                    while True:
+                        file, _ = tempfile.mkstemp(dir="notes")
+                        os.setxattr(file, "user.note", os.urandom(60000))
+                        os.close(file)' 2>&1 | grep 'No space left'
+                    """);
+            assertThat(volume.has(Name.METADATA_LOW)).isTrue();
+        });
+        volume.await(Name.METADATA_LOW);
+        volume.run("snapshot schedule --hourly 1 DIR");
+        assertThat(volume.await(Name.SNAPSHOT_MISSED)).contains("more free metadata");
+        volume.shell("rm -rf notes ballast rest");
+        volume.awaitEnd(Name.METADATA_LOW, Name.SNAPSHOT_MISSED);
+        volume.run("snapshot schedule --hourly 0 --daily 0 --monthly 0 DIR");
+        volume.shell("ls .snapshots").lines().forEach(name -> volume.run("snapshot delete " + name + " DIR"));
+    }
+
+    static void noRoomToRebuild(TrialVolume volume) throws IOException {
+        fill(volume, 63);
+        volume.follow(volume.await(Name.REBUILD_ROOM_LOW), "copies --reserve 1");
+        volume.awaitEnd(Name.REBUILD_ROOM_LOW);
+        volume.shell("rm ballast");
+
+        volume.run("device remove " + volume.deviceNr(volume.images.removeLast()) + " DIR");
+        var advice = volume.await(Name.RESERVE_MISSING);
+        volume.follow(advice, "copies --reserve 0");
+        volume.awaitEnd(Name.RESERVE_MISSING);
+        volume.follow(advice, "device add", "PATH", volume.newDisk());
+        Scratch.eventually(() -> assertThat(Files.getFileStore(volume.main.mount).getTotalSpace()).isGreaterThan(TrialVolume.DISK_BYTES));
+    }
+
+    static void noRoomToConvert(TrialVolume volume) {
+        fillUp(volume);
+        volume.run("copies --data 2+1 --force DIR");
+        volume.await(Name.CONVERSION_STALLED);
+        volume.shell("rm ballast rest");
+        volume.awaitEnd(Name.CONVERSION_STALLED);
+    }
+
+    static void moreRoom(TrialVolume volume) throws IOException {
+        fill(volume, 93);
+        var advice = volume.await(Name.NEARLY_FULL);
+        var image = volume.kind == Kind.PAIR ? volume.images.getFirst() : volume.images.getLast();
+        volume.shell("truncate -s +256M " + image);
+        volume.follow(advice, "resize");
+        volume.awaitEnd(Name.NEARLY_FULL);
+
+        fill(volume, 93);
+        volume.follow(volume.await(Name.NEARLY_FULL), "device add", "PATH", volume.newDisk());
+        volume.awaitEnd(Name.NEARLY_FULL);
+    }
+}

@@ -1,0 +1,203 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.typesafe.config.Config;
+import com.typesafe.config.ConfigFactory;
+import dev.cairn.it.OwnedCluster.Machine;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.status.Condition.Name;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/// A running volume of one kind, on which [AdviceTrials] raise conditions and follow their advice.
+///
+/// The main machine has its state and its disks on two file systems of their own, which a trial can fill or freeze.
+final class TrialVolume implements AutoCloseable {
+    enum Kind {
+        /// Plain `cairn up`.
+        PAIR,
+        /// Three disks in one machine.
+        OWN_DISKS,
+        /// Three machines with one disk each.
+        CLUSTER
+    }
+
+    static final long DISK_BYTES = 256 << 20;
+
+    final Kind kind;
+    final OwnedCluster cluster = new OwnedCluster();
+    final Machine main = cluster.machine("a");
+    final List<Machine> others = new ArrayList<>();
+    /// The image files that hold file data.
+    final List<Path> images = new ArrayList<>();
+    final Path dir = cluster.scratch.dir;
+    final Path disks = dir.resolve("disks");
+    final MovedClock clock = new MovedClock(cluster.scratch, dir.resolve("no-store"));
+    /// The conditions that a trial has seen begin, and then end.
+    final Set<Name> ended = EnumSet.noneOf(Name.class);
+    /// The main machine's first disk. A pair has no block device.
+    Path loop;
+
+    private final Set<Name> begun = EnumSet.noneOf(Name.class);
+    private int madeDisks;
+
+    TrialVolume(Kind kind) throws IOException {
+        this.kind = kind;
+    }
+
+    void start() throws IOException {
+        shell("""
+                cd ..; mkdir bin disks
+                for name in disks a.home; do
+                    truncate -s 3G $name.ext4; mkfs.ext4 -q -m 0 -E lazy_itable_init,lazy_journal_init $name.ext4
+                    mount -o loop,noinit_itable $name.ext4 $name
+                done
+                """);
+        program("mail", "exit 0");
+        smartctl("{\"serial_number\": \"Z1\", \"smart_status\": {\"passed\": true}}");
+        cluster.addToEnvironment(clock.environment());
+        cluster.addToEnvironment(Map.of("PATH", dir + "/bin:" + TestVolume.asUser(Map.of()).get("PATH")));
+        var notify = "notify=" + dir.resolve("bin/mail");
+        if (kind == Kind.PAIR) {
+            main.up("--meta-size", "128M", "--data-size", "128M", "-o", notify).orFail();
+            main.cairn("down", main.mount).orFail();
+            images.add(disks.resolve("data.img"));
+            shell("cd ..; for f in meta.img data.img; do cp --sparse=always %1$s/$f disks; mount --bind disks/$f %1$s/$f; done"
+                    .formatted(main.state.dir()));
+            main.up().orFail();
+            return;
+        }
+        loop = cluster.scratch.loop(newDisk());
+        if (kind == Kind.OWN_DISKS) {
+            main.found("--device", loop, "--device", newDisk(), "--device", newDisk(), "-o", notify);
+            return;
+        }
+        main.found("--device", loop, "-o", notify);
+        for (var name : List.of("b", "c")) {
+            others.add(cluster.machine(name));
+            images.add(others.getLast().disk("disk", DISK_BYTES));
+            others.getLast().join(main.invite(), "--device", images.getLast()).orFail();
+        }
+        main.awaitSurvivesOneMachine();
+    }
+
+    /// A blank disk of the main machine.
+    Path newDisk() throws IOException {
+        images.add(cluster.scratch.file("disks/" + madeDisks++, DISK_BYTES));
+        return images.getLast();
+    }
+
+    String deviceNr(Path disk) {
+        return attempt("device list DIR").out().lines().filter(line -> (line + " ").contains(disk + " ")).findFirst().orElseThrow().strip()
+                .replaceFirst("\\D.*", "");
+    }
+
+    /// Puts a shell script on the nodes' PATH.
+    void program(String name, String script) throws IOException {
+        var file = Files.writeString(dir.resolve("bin").resolve(name), "#!/bin/sh\n" + script + "\n");
+        assertThat(file.toFile().setExecutable(true)).isTrue();
+    }
+
+    void smartctl(String output) throws IOException {
+        program("smartctl", "echo '" + output + "'");
+    }
+
+    /// Runs in the mount.
+    String shell(String script) {
+        return TestVolume.shell("mkdir -p '%s' 2>/dev/null || true; cd '%1$s'; %s".formatted(main.mount, script)).orFail().out();
+    }
+
+    /// Runs a command on the main machine, and fills in DIR and STATE.
+    TestVolume.Ran attempt(String words) {
+        return type(Advice.NONE.withDir(main.mount).withState(main.state.dir()).command(words));
+    }
+
+    /// An agent in this JVM would stay registered after its run.
+    private TestVolume.Ran type(String line) {
+        return line.startsWith("cairn tier run") ? TestVolume.typed(line)
+                : main.cairn((Object[]) line.substring("cairn ".length()).split(" ", -1));
+    }
+
+    String run(String words) {
+        return attempt(words).orFail().out();
+    }
+
+    private static List<Config> conditions(Machine machine) {
+        var status = ConfigFactory.parseString(machine.cairn("status", "--json", "--state", machine.state.dir()).out());
+        return Stream.of("conditions", "cluster.conditions").filter(status::hasPath)
+                .<Config>flatMap(key -> status.getConfigList(key).stream()).toList();
+    }
+
+    private static List<String> names(List<Config> conditions) {
+        return conditions.stream().map(one -> one.getString("name")).toList();
+    }
+
+    boolean has(Name name) {
+        return names(conditions(main)).contains(name.text());
+    }
+
+    /// Waits for the condition, and returns what `status` says about it.
+    String await(Name name) {
+        return await(main, name);
+    }
+
+    String await(Machine machine, Name name) {
+        var text = new StringBuilder();
+        Scratch.eventually(() -> {
+            var all = conditions(machine);
+            assertThat(names(all)).contains(name.text());
+            var found = all.get(names(all).indexOf(name.text()));
+            text.append(found.getString("what")).append("; ").append(found.getString("action"));
+        });
+        System.out.println(name.text() + ": " + text);
+        begun.add(name);
+        return text.toString();
+    }
+
+    /// Runs the command of the advice that begins with these words, as it is printed.
+    ///
+    /// @param blanks words such as PATH, each followed by what the operator puts there
+    String follow(String advice, String words, Object... blanks) {
+        var commands = Advice.commandsIn(advice.replaceAll("'/\\S*/cairn ", "'cairn "));
+        assertThat(commands).as(advice).anyMatch(command -> command.startsWith("cairn " + words));
+        var line = commands.stream().filter(command -> command.startsWith("cairn " + words)).findFirst().orElseThrow();
+        for (int i = 0; i < blanks.length; i += 2) {
+            line = line.replace(" " + blanks[i] + " ", " " + blanks[i + 1] + " ");
+        }
+        return type(line).orFail().out();
+    }
+
+    void awaitEnd(Name... names) {
+        awaitEnd(main, names);
+    }
+
+    /// A node that does not run or answer shows no other condition, which proves nothing.
+    void awaitEnd(Machine machine, Name... names) {
+        assertThat(begun).contains(names);
+        var gone = Stream.concat(Stream.of(names), Stream.of(Name.NOT_RUNNING, Name.NOT_ANSWERING, Name.STARTING)).map(Name::text).toList();
+        Scratch.eventually(() -> {
+            var all = conditions(machine);
+            assertThat(names(all)).as("%s", all).doesNotContainAnyElementsOf(gone);
+        });
+        List.of(names).forEach(begun::remove);
+        ended.addAll(List.of(names));
+    }
+
+    /// A trial's fault may have put a disk out in passing.
+    void awaitAllCopies() {
+        Scratch.eventually(() -> assertThat(names(conditions(main))).doesNotContain(Name.DEVICE_OUT.text(), Name.TOO_FEW_COPIES.text()));
+    }
+
+    @Override
+    public void close() throws IOException {
+        cluster.close();
+    }
+}
