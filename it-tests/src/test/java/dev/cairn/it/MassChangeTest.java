@@ -141,7 +141,8 @@ class MassChangeTest extends OnTwoMounts {
 
         cairn(b, "snapshot", "restore", "--delete", snapshot, b.toString()).orFail();
         shell("for tree in a/*/old; do diff -r source/old $tree; done; cp -a source/old a/copy/more");
-        cairn(a, "snapshot", "create", "restored").orFail();
+        cairn(a, "snapshot", "schedule", "--hourly", "1").orFail();
+        Scratch.await(LIMIT, "the hourly snapshot", () -> !TwoSites.snapshots(a, "hourly-").isEmpty());
         Scratch.await(LIMIT, "the new rule", () -> new VolumeClient(mounts.b.client).run("rule", Operation.Hold.READ, null, Tx::oldFileRule)
                 .getSnapshotNr() == Json.read(cairn(a, "snapshot", "list", "--json").out(), SnapshotList.newBuilder()).getSnapshotsList()
                 .getLast().getNr());

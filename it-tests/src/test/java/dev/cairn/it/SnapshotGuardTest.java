@@ -45,6 +45,13 @@ class SnapshotGuardTest {
             assertThat(TestVolume.shell("cd %s; rm full; head -c 8M /dev/zero >more".formatted(volume.mount)).err())
                     .contains("No space left");
             Scratch.refused(snapshot(volume, "delete --force " + daily), "guarded", "snapshot guard --cancel " + volume.mount);
+            assertThat(OnTwoMounts.cairn(volume.mount, "status", "--events", "--state", volume.state.toString()).out())
+                    .contains("ran cairn snapshot delete --force " + daily);
+            assertThat(snapshot(volume, "schedule --resume").orFail().err()).contains("the end of the pause");
+            snapshot(volume, "schedule --pause --hourly 24").orFail();
+            assertThat(snapshot(volume, "schedule --hourly 2").orFail().err()).contains("a count of 2 hourly snapshots waits");
+            snapshot(volume, "schedule --hourly 24").orFail();
+            assertThat(snapshot(volume, "guard").orFail().out()).doesNotContain("a count of", "the end of the pause");
             snapshot(volume, "create nightly").orFail();
             snapshot(volume, "delete nightly").orFail();
             Scratch.await(LIMIT, "the forecast",

@@ -147,7 +147,9 @@ class TierYesterdayTest {
     @Test
     void the_history_and_the_settings_outlive_a_restore() throws Exception {
         Instant first;
-        try (var _ = volume(1)) {
+        try (var mounts = volume(1)) {
+            mounts.volume.hasTicks = true;
+            cairn("snapshot guard 2d").orFail();
             cairn("tier add cold ../store").orFail();
             policy("copy.after = 0, history.keep = 10 years, copy.except = [\"*.tmp\"]");
             cairn("quota set --user 1234 --size 1G").orFail();
@@ -164,9 +166,10 @@ class TierYesterdayTest {
             assertThat(sh("ls -A . ../store/volumes")).doesNotContain("f", "2");
             assertThat(cairn("tier restore cold").orFail().out()).contains("tier settings cold", "history.keep = 10 years", "3 monthly");
             assertThat(cairn("tier forget cold --volume 1").err()).contains("kept a longer history");
-            assertThat(cairn("tier settings cold").orFail().out()).contains("--size 1G", "--files 9");
+            assertThat(cairn("tier settings cold").orFail().out()).contains("--size 1G", "--files 9", "guard      2 days");
             cairn("tier settings cold --apply").orFail();
             assertThat(cairn("tier settings cold").orFail().out()).contains("already");
+            assertThat(cairn("snapshot guard").orFail().out()).contains("2 days");
             assertThat(cairn("quota list").orFail().out()).contains("user 1234", "project 7");
             assertThat(cairn("tier forget cold --volume 1 --dry-run").orFail().out()).contains("1 earlier version", "stay until");
             assertThat(dir.resolve("store/volumes/1.gone")).doesNotExist();

@@ -22,6 +22,8 @@ status_has() { on "$1" "cairn status ${3-} /archive >/root/status || true; grep 
 # Each look starts a JVM.
 status_has_or_rest() { status_has "$@" || { sleep 1; false; }; }
 await_status() { await status_has_or_rest "$@"; }
+status_lacks() { if status_has "$1" '^cluster ' && on "$1" "! grep $2 /root/status"; then return; fi; sleep 1; false; }
+await_end() { await status_lacks "$@"; }    # HOST CONDITION
 
 refused() {    # TEXT COMMAND...
     if "${@:2}" >"$W/said" 2>&1; then echo "not refused: ${*:2}"; return 1; fi
@@ -99,6 +101,7 @@ enable_all() {
     refused 'the other gateways serve' on b 'cairn gateway enable 10.78.0.101 /archive'
     follow b Enable
     follow c Enable
+    await_end b address-no-standby
 }
 
 # The guide's order takes longer.
@@ -158,6 +161,7 @@ mistakes_on_a_host_move_nothing() {
     refused 'has an account on another gateway' on b 'cairn gateway user add carol /archive'
     on c 'cairn gateway user add carol /archive'
     on a "cairn gateway enable --nfs $ADDRESS /archive" | grep 'for smb, nfs'
+    await_end c gateway-failing
     [ "$(holders)" = a ]
 }
 
@@ -172,6 +176,8 @@ disable_all() {
     on c 'systemctl stop cairn-gateway'
     await_status a address-no-holder
     on a 'curl -sf localhost:9477/ready'
+    on b 'systemctl start cairn-gateway'
+    await_end a address-no-holder
     follow b Undo
     follow c Undo
     follow c Undo

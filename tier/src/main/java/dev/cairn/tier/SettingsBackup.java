@@ -21,8 +21,8 @@ import java.util.zip.GZIPInputStream;
 import java.util.zip.GZIPOutputStream;
 import org.jspecify.annotations.NullMarked;
 
-/// Keeps the tier's policy, the quotas and the snapshot schedule in the store. Each change is a new object, so a restore of an earlier
-/// time finds the settings of that time.
+/// Keeps the tier's policy, the quotas, the snapshot schedule and its guard in the store. Each change is a new object, so a restore of
+/// an earlier time finds the settings of that time.
 @NullMarked
 public final class SettingsBackup {
     private static final int FORMAT = 1;
@@ -46,9 +46,10 @@ public final class SettingsBackup {
     /// A refusal of the store becomes the agent's trouble, and holds up no other work.
     public void save(Policy policy, Duration keepDeleted) throws IOException {
         var history = context.history().get();
+        var snapshots = context.volume().snapshots();
         var settings = VolumeSettings.newBuilder().setFormat(FORMAT).setHistoryKeepSec(history.keep().toSeconds())
                 .setDeletedKeepSec(keepDeleted.toSeconds()).addAllQuotas(context.volume().quotas())
-                .setSchedule(context.volume().snapshots().getSchedule())
+                .setSchedule(snapshots.getSchedule()).setGuardDays(snapshots.getGuard().getDays())
                 .setLockedUntilSec(history.locks() ? history.lockedUntil(context.clock().instant()).getEpochSecond() : 0);
         policy.settings().forEach((name, setting) -> {
             if (isPortable(name) && policy.isWritten(name)) {

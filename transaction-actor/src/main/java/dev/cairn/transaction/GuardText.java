@@ -36,7 +36,7 @@ public final class GuardText {
             case DAYS -> value == 0 ? "the end of the guard" : "a guard of only " + days(value);
             case HOURLY, DAILY, MONTHLY ->
                     "a count of %d %s snapshots".formatted(value, change.getSetting().name().toLowerCase(Locale.ROOT));
-            case PAUSE -> "the pause of the schedule";
+            case PAUSE -> value == 0 ? "the end of the pause, which deletes snapshots," : "the pause of the schedule";
             case LIMIT -> value == 0 ? "the usual alarm limit for " + users : "an alarm limit of %d files for %s".formatted(value, users);
             case RELEASE -> "the release of snapshot " + change.getSnapshot();
             case DELETE -> "the deletion of snapshot " + change.getSnapshot();

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.admin;
 
+import com.google.protobuf.ByteString;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.Extent;
 import dev.cairn.filesystem.Attributes;
@@ -60,6 +61,10 @@ final class AdminRestores {
     static void getSnapshots(AdminCall call, AdminReply.Builder reply) {
         var list = call.request.calls.client.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest().clearDescribeBlocks());
         var shown = list.toBuilder();
+        if (list.getSchedule().hasStoredGuard()) {
+            // An older server shows the guard's stored form, which has the alarms' paths.
+            shown.getScheduleBuilder().setStoredGuard(ByteString.EMPTY);
+        }
         if (list.hasGuard() && !call.isOperator()) {
             shown.getGuardBuilder().getAlarmsBuilderList().forEach(alarm -> alarm.getChangedBuilder().clearPath());
         }

@@ -423,7 +423,7 @@ final class PlainCall implements Call {
         request.protection.removed(tx, inode, dir);
         if (inode.nlink != 0) return;
         unlinked = inode;
-        // A restore saves what it removes.
+        // The alarm passes over a restore.
         if (guard == null) request.watchIfOld(tx, inode);
     }
 

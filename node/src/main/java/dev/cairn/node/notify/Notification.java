@@ -1,5 +1,7 @@
 package dev.cairn.node.notify;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import dev.cairn.linux.ChildProcess;
 import dev.cairn.linux.ProcFiles;
 import dev.cairn.linux.SystemdScope;
@@ -17,7 +19,8 @@ import org.jspecify.annotations.NullMarked;
 @NullMarked
 record Notification(String subject, String body) {
     private static final int SUBJECT_CHARS_MAX = 200;
-    /// A line of mail has at most 998 bytes, and a character up to four.
+    private static final int LINE_BYTES_MAX = 998;
+    /// A character has up to four bytes.
     private static final Pattern LONG_LINE = Pattern.compile("(?m)(?:^|\\G)(?=.{241})(.{1,239} |.{240})");
 
     /// Names of machines and files are arbitrary, and must not end a header or begin a line.
@@ -43,7 +46,12 @@ record Notification(String subject, String body) {
                 Content-Type: text/plain; charset=utf-8
                 Content-Transfer-Encoding: 8bit
 
-                %s""".formatted(to.text(), subject, LONG_LINE.matcher(body).replaceAll("$1\n    "));
+                %s""".formatted(to.text(), subject, body.lines().map(Notification::fitted).collect(Collectors.joining()));
+    }
+
+    /// A break inside a command would make a shell run only its first part, so a line is broken only where mail demands that.
+    private static String fitted(String line) {
+        return (line.getBytes(UTF_8).length <= LINE_BYTES_MAX ? line : LONG_LINE.matcher(line).replaceAll("$1\n    ")) + "\n";
     }
 
     void send(NotifyTarget to, Duration within) throws IOException {

@@ -2,7 +2,6 @@ package dev.cairn.node.status;
 
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.Condition.Name;
-import dev.cairn.proto.GuardChange;
 import dev.cairn.proto.GuardReport;
 import dev.cairn.proto.MassChange;
 import dev.cairn.proto.MountsSeen;
@@ -10,9 +9,9 @@ import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.text.Redaction;
 import dev.cairn.transaction.ChangedPaths;
 import dev.cairn.transaction.GuardText;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -21,6 +20,8 @@ import org.jspecify.annotations.NullMarked;
 /// The conditions about the guard of snapshots and its alarm.
 @NullMarked
 public final class GuardConditions {
+    private static final int REPORTS_MAX = 20;
+
     private GuardConditions() {}
 
     public static List<Condition> of(GuardReport guard) {
@@ -30,9 +31,9 @@ public final class GuardConditions {
             var listed = guard.getLooseningsList().stream().map(one -> "%s, as %s has asked".formatted(GuardText.of(one), one.getNode()))
                     .collect(Collectors.joining("; "));
             int more = guard.getLooseningCount() - guard.getLooseningsCount();
-            // A changed value is a new subject, and so is each further request beyond the list. Both are mailed.
+            // Each request has a new number, and the list always has the newest one. So each is mailed.
             found.add(new Condition(Name.GUARD_LOOSENING, listed + (more > 0 ? "; and %d more".formatted(more) : ""))
-                    .about(guard.getLooseningsList().stream().map(one -> subject(one.getChange())).toList()));
+                    .about(guard.getLooseningsList().stream().map(one -> Subject.Kind.REQUEST.named(one.getNr())).toList()));
         }
         if (guard.getIgnoringSlotsCount() > 0) {
             found.add(new Condition(Name.GUARD_IGNORED, "slot %d runs a Cairn before 0.10, which ignores the guard if it becomes the server"
@@ -47,19 +48,14 @@ public final class GuardConditions {
                 new Condition(Name.GUARD_IGNORED, "the server runs a Cairn before 0.10, so the snapshots are not guarded now"));
     }
 
-    private static Subject subject(GuardChange change) {
-        var setting = change.getSetting().name().toLowerCase(Locale.ROOT);
-        return Subject.Kind.REQUEST.named(change.hasSnapshot() ? setting + " " + change.getSnapshot()
-                : "%s %d%s".formatted(setting, change.getValue(), change.hasUid() ? " of " + Integer.toUnsignedString(change.getUid())
-                        : ""));
-    }
-
     /// Whenever the directory becomes a larger one, the command of the last mail is outdated. A further subject brings a new mail.
     private static Condition of(MassChange alarm) {
         var changed = alarm.getChanged();
         var user = changed.getUser().isEmpty() ? Integer.toUnsignedString(changed.getUid()) : changed.getUser();
-        var subjects = IntStream.rangeClosed(0, alarm.getWidenings())
-                .mapToObj(nr -> Subject.Kind.USER.named(nr == 0 ? user : "%s, report %d".formatted(user, nr + 1))).toList();
+        // The time tells the alarm from an earlier one that has just been dismissed.
+        var name = "%s at %s".formatted(user, Instant.ofEpochSecond(alarm.getRaisedSeconds()));
+        var subjects = IntStream.rangeClosed(Math.max(0, alarm.getWidenings() - REPORTS_MAX), alarm.getWidenings())
+                .mapToObj(nr -> Subject.Kind.USER.named(nr == 0 ? name : "%s, report %d".formatted(name, nr + 1))).toList();
         var remedy = restoreCommand(alarm).map(command -> command + " brings the files back, and only prints its plan with --dry-run");
         return new Condition(Name.MASS_CHANGE, Redaction.withDetails(GuardText.of(alarm), "the files are below " + changed.getPath()),
                 Redaction.withDetails(Name.MASS_CHANGE.action, remedy.orElse(""))).about(subjects);

@@ -37,7 +37,7 @@ public record Subject(Kind kind, String name, String node, Cause cause) {
         CRASH,
         /// A part of the reporting machine's gateway, such as a server or a file.
         GATEWAY,
-        /// A loosening of the snapshots' guard, by its setting and value.
+        /// A loosening of the snapshots' guard, by its number.
         REQUEST,
         SLOT, NODE, TIER, SETTING, MIRROR, QUOTA, TASK, INODE, SPACE, SNAPSHOT, USER;
 

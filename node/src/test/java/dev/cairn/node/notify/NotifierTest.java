@@ -131,6 +131,12 @@ class NotifierTest {
     }
 
     @Test
+    void a_long_command_stays_on_one_line_of_the_mail() {
+        var command = "'cairn snapshot restore --delete daily-2027-01-04T00 /archive" + "/summer\\ 2026".repeat(30) + "'";
+        assertThat(Notification.of("alarm", List.of("words ".repeat(60) + command)).asMail(new NotifyTarget("root"))).contains(command);
+    }
+
+    @Test
     void names_stay_text() {
         var mail = Notification.of("a\r\nBcc: b", List.of("file\n.\nBcc: b", "€".repeat(2000))).asMail(new NotifyTarget("root"));
         assertThat(mail.lines()).noneMatch(line -> line.startsWith("Bcc") || line.getBytes(StandardCharsets.UTF_8).length > 998);

@@ -75,10 +75,16 @@ public final class GuardRules {
             }
             if (period == SnapshotPeriod.DAILY) {
                 scheduledUntilSeconds.put(snapshot.getNr(), Math.max(untilSeconds, madeSeconds(snapshot) + periodSeconds));
-            } else if (guard.getAlarmsCount() == 0 || snapshot.getNr() <= guard.getAlarms(0).getLastSnapshotNr()) {
+            } else if (!isOfAttack(snapshot)) {
                 scheduledUntilSeconds.put(snapshot.getNr(), untilSeconds);
             }
         }
+    }
+
+    /// An alarm that nobody dismisses must not leave all later snapshots unguarded.
+    private boolean isOfAttack(SnapshotInfo snapshot) {
+        return guard.getAlarmsList().stream().anyMatch(alarm -> snapshot.getNr() > alarm.getLastSnapshotNr()
+                && madeSeconds(snapshot) < alarm.getChangedClockSeconds() + DAY_SECONDS);
     }
 
     /// The first pull of each day stays. A partial pull does not take the place of a complete one.

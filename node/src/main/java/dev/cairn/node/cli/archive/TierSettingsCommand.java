@@ -23,7 +23,7 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 @Command(name = "settings",
-        description = {"Shows or takes over the policy, the quotas and the snapshot schedule that a tier's store has.", "",
+        description = {"Shows or takes over the policy, the quotas, the snapshot schedule and the guard that a tier's store has.", "",
             "It lists those that differ from this volume's. By default they come from the volume that this one was restored from. "
                 + "The way to the store and other quotas stay as they are, and no count of snapshots is lowered."})
 @NullMarked

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.files;
 
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.CommandHistory;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.ChangeSnapshots;
@@ -73,7 +74,7 @@ final class SnapshotDeleteCommand extends VolumeCommand.AtPath {
         if (refusal.isPresent() && dryRun.wanted) {
             throw new CommandFailure(refusal.get());
         }
-        if (refusal.isEmpty() && !json) {
+        if (refusal.isEmpty() && !json && (dryRun.wanted || !found.orElseThrow().hasGuardedSeconds())) {
             announce(found.orElseThrow());
         }
         var deleted = dryRun.stops(this) ? found.orElseThrow() : delete(mount, name).getSnapshot();
@@ -160,6 +161,8 @@ final class SnapshotDeleteCommand extends VolumeCommand.AtPath {
     /// A script must not take such a snapshot for gone.
     private void failIfDeferred() {
         if (!deferred.isEmpty()) {
+            // The events say who has asked.
+            CommandHistory.running().ifPresent(this::record);
             throw new CommandFailure((deferred.size() == 1 ? "" : "%d snapshots are still there: ".formatted(deferred.size()))
                     + GuardText.waits(deferred.subList(0, 1)));
         }

@@ -95,7 +95,11 @@ final class SnapshotGuardCommand extends VolumeCommand.AtPath {
     private void set(Path mount, int days) {
         var order = ChangeGuard.newBuilder().setSet(GuardChange.newBuilder().setSetting(GuardChange.Setting.DAYS).setValue(days));
         var trial = changeSnapshots(mount, ChangeSnapshots.newBuilder().setGuard(order.clone().setDryRun(true)));
-        if (days > snapshots(mount).getGuard().getDays()) {
+        var all = snapshots(mount);
+        if (days != all.getGuard().getDays()) {
+            SnapshotScheduleCommand.deletions(all, all.getSchedule(), days).forEach(this::say);
+        }
+        if (days > all.getGuard().getDays()) {
             sayCost(days, statVolume(mount).getSpace().getData());
         } else if (trial.getDeferredCount() > 0 && dryRun.wanted) {
             say(GuardText.waits(trial.getDeferredList()));

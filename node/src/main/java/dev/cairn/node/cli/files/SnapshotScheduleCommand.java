@@ -6,6 +6,7 @@ import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.ChangeGuard;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GuardChange;
+import dev.cairn.proto.GuardChange.Setting;
 import dev.cairn.proto.Loosening;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
@@ -33,7 +34,8 @@ final class SnapshotScheduleCommand extends VolumeCommand.AtDir {
     @Nullable Integer daily;
     @Option(names = "--monthly", paramLabel = "N", description = "Keep this many monthly snapshots.")
     @Nullable Integer monthly;
-    @Option(names = "--pause", description = "Make no more snapshots, and delete none. The counts stay for --resume.")
+    @Option(names = "--pause", description = "Make no more snapshots, and delete none. The counts stay for --resume. "
+            + "A guard goes on making and deleting its daily snapshots.")
     boolean pauses;
     @Option(names = "--resume", description = "End a pause.")
     boolean resumes;
@@ -61,16 +63,22 @@ final class SnapshotScheduleCommand extends VolumeCommand.AtDir {
         });
         var wanted = pauses ? counts.toBuilder().setPaused(true).build() : resumes ? counts.toBuilder().clearPaused().build() : counts;
         if (!wanted.equals(before)) {
-            announceDeletions(all, wanted);
+            // A script that reads JSON has its operator's log on standard error.
+            deletions(all, wanted, all.getGuard().getDays()).forEach((json ? environment().err() : environment().out())::println);
         }
         if (!dryRun.stops(this)) {
             // In this order, no snapshot expires by counts that were never meant to be in force.
-            var deferred = new ArrayList<>(pauses ? setPaused(true) : List.of());
+            var deferred = new ArrayList<>(pauses ? set(Setting.PAUSE, 1) : List.of());
             if (!counts.equals(before)) {
                 deferred.addAll(changeSnapshots(mount(), ChangeSnapshots.newBuilder().setSchedule(counts)).getDeferredList());
             }
+            if (all.getGuard().getLooseningCount() > 0) {
+                confirm(Setting.HOURLY, hourly, before.getHourly());
+                confirm(Setting.DAILY, daily, before.getDaily());
+                confirm(Setting.MONTHLY, monthly, before.getMonthly());
+            }
             if (resumes) {
-                setPaused(false);
+                deferred.addAll(set(Setting.PAUSE, 0));
             }
             if (!deferred.isEmpty()) {
                 progress().warn(advice().complete(GuardText.waits(deferred)));
@@ -84,20 +92,21 @@ final class SnapshotScheduleCommand extends VolumeCommand.AtDir {
         }
     }
 
-    private List<Loosening> setPaused(boolean paused) {
-        var change = GuardChange.newBuilder().setSetting(GuardChange.Setting.PAUSE).setValue(paused ? 1 : 0);
+    /// Whoever types the present count again wants a lower one that waits to be forgotten.
+    private void confirm(Setting setting, @Nullable Integer given, int present) {
+        if (given != null && given == present) {
+            set(setting, present);
+        }
+    }
+
+    private List<Loosening> set(Setting setting, int value) {
+        var change = GuardChange.newBuilder().setSetting(setting).setValue(value);
         return changeSnapshots(mount(), ChangeSnapshots.newBuilder().setGuard(ChangeGuard.newBuilder().setSet(change))).getDeferredList();
     }
 
-    /// A script that reads JSON has its operator's log on standard error.
-    private void announceDeletions(SnapshotList all, SnapshotSchedule wanted) {
-        int guardDays = all.getGuard().getDays();
-        var expired = Stream.of(SnapshotPeriod.values())
-                .flatMap(period -> period.expired(all.getSnapshotsList(), wanted, guardDays).stream())
-                .toList();
-        for (var snapshot : expired) {
-            var line = (snapshot.hasGuardedSeconds() ? "after the guard's wait, " : "") + SnapshotCommand.deletion(snapshot);
-            (json ? environment().err() : environment().out()).println(line);
-        }
+    /// One line for each snapshot that these settings leave no place for.
+    static List<String> deletions(SnapshotList all, SnapshotSchedule schedule, int guardDays) {
+        return Stream.of(SnapshotPeriod.values()).flatMap(period -> period.expired(all.getSnapshotsList(), schedule, guardDays).stream())
+                .map(one -> (one.hasGuardedSeconds() ? "after the guard's wait, " : "") + SnapshotCommand.deletion(one)).toList();
     }
 }

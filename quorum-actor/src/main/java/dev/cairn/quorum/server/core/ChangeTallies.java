@@ -73,6 +73,11 @@ final class ChangeTallies {
         return Optional.ofNullable(tripped);
     }
 
+    boolean hasTripped(int uid, long clockSeconds) {
+        var tally = byUid.get(uid);
+        return tally != null && tally.hasTripped && clockSeconds - tally.lastSeconds < BURST_SECONDS;
+    }
+
     void assumeTripped(int uid, long clockSeconds) {
         forget(uid);
         var tally = tally(uid);

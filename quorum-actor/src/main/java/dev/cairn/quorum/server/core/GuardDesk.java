@@ -24,6 +24,8 @@ import org.jspecify.annotations.NullMarked;
 final class GuardDesk {
     private static final int LISTED_LOOSENINGS_MAX = 20;
     private static final int LISTED_NODES_MAX = 5;
+    /// A report has to fit the answer to an ioctl.
+    private static final int NODE_CHARS_MAX = 64;
 
     private final ServerState state;
     private final SnapshotGuard guard;
@@ -58,7 +60,8 @@ final class GuardDesk {
     }
 
     /// @param isOnlySlot no other slot can become the server
-    SnapshotsChanged change(DecisionDraft draft, ChangeSnapshots change, String node, boolean isOnlySlot, long nowSeconds) {
+    SnapshotsChanged change(DecisionDraft draft, ChangeSnapshots change, String nodeId, boolean isOnlySlot, long nowSeconds) {
+        var node = nodeId.substring(0, Math.min(nodeId.length(), NODE_CHARS_MAX));
         if (change.hasSchedule()) {
             return guard.setSchedule(draft, change.getSchedule(), node, nowSeconds);
         }
@@ -81,7 +84,7 @@ final class GuardDesk {
             return Optional.of("the server has just started, and does not know the slots' versions yet: try again");
         }
         return nodes.slotsIgnoringGuard().stream().findFirst().map(slot ->
-                "slot %d is not known to run Cairn 0.10 or later, and would ignore the guard as the server: upgrade and start its node"
+                "slot %d is not known to run Cairn 0.10 or later, and would ignore this setting as the server: upgrade and start its node"
                         .formatted(slot.getSlot()));
     }
 
@@ -94,9 +97,11 @@ final class GuardDesk {
         long nowSeconds = clock.now(nowNanos).getUnixSeconds();
         var rules = state.snapshots().rules();
         var report = GuardReport.newBuilder().setDays(stored.getDays()).addAllLimits(stored.getLimitsList())
-                .addAllAlarms(stored.getAlarmsList()).setLooseningCount(stored.getLooseningsCount());
-        // The settings come first, because a long list of deletions must not hide them. The newest request is the news.
-        stored.getLooseningsList().reversed().stream().sorted(Comparator.comparing(one -> one.getChange().getSettingValue()))
+                .setLooseningCount(stored.getLooseningsCount());
+        stored.getAlarmsList().forEach(one -> report.addAlarms(one.toBuilder().clearChangedClockSeconds()));
+        // The newest request is the news, and a long list of deletions must not hide the settings.
+        stored.getLooseningsList().reversed().stream()
+                .sorted(Comparator.comparing(one -> one.getNr() == stored.getLastLooseningNr() ? 0 : one.getChange().getSettingValue()))
                 .limit(LISTED_LOOSENINGS_MAX).forEach(one -> report.addLoosenings(guard.shown(one, nowSeconds)));
         if (guard.isOn()) {
             report.addAllReturning(forecast.returning()).setGuardedSnapshots((int) state.snapshots().all().filter(one ->
@@ -107,6 +112,11 @@ final class GuardDesk {
                     .forEach(slot -> report.addIgnoringSlots(slot.getSlot()));
         }
         return Optional.of(report.build());
+    }
+
+    /// An older mount would pass the alarms' paths on to every user, so it gets no report.
+    Optional<GuardReport> reportFor(long rid, long nowNanos) {
+        return formats.predatesAlarm(rid) ? Optional.empty() : report(nowNanos);
     }
 
     /// The server cannot see a mirror's counts, so it takes the earliest day for a pulled snapshot.

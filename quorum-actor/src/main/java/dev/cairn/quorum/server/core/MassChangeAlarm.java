@@ -48,16 +48,13 @@ final class MassChangeAlarm {
 
     /// An attack goes on through a failover.
     void startTerm() {
-        alarms().forEach(alarm -> tallies.assumeTripped(alarm.getChanged().getUid(), guard.clockSeconds()));
+        alarms().forEach(alarm -> tallies.assumeTripped(alarm.getChanged().getUid(), alarm.getChangedClockSeconds()));
     }
 
-    /// The oldest first. A hold on a snapshot that a script or a program of Cairn replaces would make that program fail.
+    /// The oldest first. A hold on a snapshot that a script or a program of Cairn deletes would make that program fail.
     private List<SnapshotInfo> holdable() {
-        return state.snapshots().all().filter(one -> !isDeleting.test(one.getNr())).filter(one -> switch (SnapshotKind.of(one)) {
-            case SCHEDULED, PULLED -> true;
-            case MANUAL -> !one.getInSeries();
-            default -> false;
-        }).toList();
+        return state.snapshots().all().filter(one -> !isDeleting.test(one.getNr()))
+                .filter(one -> SnapshotKind.SCHEDULED.includes(one) || SnapshotKind.PULLED.includes(one)).toList();
     }
 
     /// Empty while the guard is off. A tree that is unpacked with its old mtimes and removed on the same day is not old.
@@ -75,8 +72,9 @@ final class MassChangeAlarm {
 
     SnapshotsChanged count(DecisionDraft draft, List<ChangedFiles> reported, String node, long nowSeconds) {
         for (var changed : guard.isOn() ? reported : List.<ChangedFiles>of()) {
+            boolean goesOn = tallies.hasTripped(changed.getUid(), guard.clockSeconds());
             tallies.add(checked(changed, node), AlarmLimits.of(state.snapshots().guard().getLimitsList(), changed.getUid()),
-                    guard.clockSeconds()).ifPresent(tripped -> raise(draft, tripped, nowSeconds));
+                    guard.clockSeconds()).ifPresent(tripped -> raise(draft, tripped, goesOn, nowSeconds));
         }
         return SnapshotsChanged.getDefaultInstance();
     }
@@ -93,13 +91,18 @@ final class MassChangeAlarm {
         return plain.substring(0, Math.min(plain.length(), NAME_CHARS_MAX));
     }
 
-    private void raise(DecisionDraft draft, ChangedFiles tripped, long nowSeconds) {
+    /// Changes that follow a user's last ones within a day may be the same attack, so they need the same snapshot. Later ones get an alarm
+    /// of their own.
+    ///
+    /// @param goesOn the user has not paused since reaching the limit
+    private void raise(DecisionDraft draft, ChangedFiles tripped, boolean goesOn, long nowSeconds) {
         var alarms = alarms();
-        int own = IntStream.range(0, alarms.size()).filter(index -> alarms.get(index).getChanged().getUid() == tripped.getUid())
+        int own = IntStream.range(0, alarms.size()).filter(index -> alarms.get(index).getChanged().getUid() == tripped.getUid()
+                        && guard.clockSeconds() - alarms.get(index).getChangedClockSeconds() < GuardRules.DAY_SECONDS)
                 .findFirst().orElse(alarms.size());
         if (own == alarms.size() && own < ALARMS_MAX) {
             var alarm = MassChange.newBuilder().setChanged(tripped).setRaisedSeconds(nowSeconds)
-                    .setLastSnapshotNr(state.snapshots().lastNr());
+                    .setChangedClockSeconds(guard.clockSeconds()).setLastSnapshotNr(state.snapshots().lastNr());
             holdFor(draft, alarm);
             guard.update(draft, stored -> stored.addAlarms(alarm));
             return;
@@ -107,8 +110,9 @@ final class MassChangeAlarm {
         int index = Math.min(own, ALARMS_MAX - 1);
         var alarm = alarms.get(index).toBuilder();
         var sum = ChangeTallies.sum(tripped, alarm.getChanged());
-        alarm.setWidenings(alarm.getWidenings() + (sum.getPath().equals(alarm.getChanged().getPath()) ? 0 : 1))
-                .setFurtherUsers(alarm.getFurtherUsers() || index != own).setChanged(sum);
+        alarm.setWidenings(alarm.getWidenings() + (goesOn && sum.getPath().equals(alarm.getChanged().getPath()) ? 0 : 1))
+                .setFurtherUsers(alarm.getFurtherUsers() || tripped.getUid() != sum.getUid()).setChanged(sum)
+                .setChangedClockSeconds(guard.clockSeconds());
         guard.update(draft, stored -> stored.setAlarms(index, alarm));
     }
 

@@ -301,7 +301,7 @@ public final class ServerCore {
             case CUT_STEP_DONE -> ofMount(request, nowNanos, () -> cuts.reported(draft, request));
             case GET_SNAPSHOTS -> ofMount(request, nowNanos,
                     () -> draft.reply(request, claims.withBlockStates(request,
-                            snapshots.list(request.getGetSnapshots(), () -> guard.report(nowNanos), nowNanos))));
+                            snapshots.list(request.getGetSnapshots(), () -> guard.reportFor(rid, nowNanos), nowNanos))));
             case CLAIM_BLOCKS -> ofMount(request, nowNanos, () -> claims.claim(draft, request));
 
             case COMMIT_LOG -> once(request, nowNanos, () -> commits.commit(draft, request, request.getCommitLog(), nowNanos));

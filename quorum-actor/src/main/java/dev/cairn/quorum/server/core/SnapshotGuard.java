@@ -73,7 +73,7 @@ final class SnapshotGuard {
         unstoredNanos %= SECOND_NANOS;
         change.accept(guard);
         if (guard.getDays() == 0 && guard.getLooseningsCount() == 0) {
-            guard.clearClockSeconds();
+            guard.clearClockSeconds().clearLastLooseningNr();
         }
         draft.emit(SnapshotTable.storing(schedule, guard.build()));
     }
@@ -177,11 +177,12 @@ final class SnapshotGuard {
         return state.snapshots().rules().shown(snapshot, clockSeconds());
     }
 
-    /// @param obstacle why the guard cannot be turned on now
+    /// @param obstacle why neither the guard nor a pause can begin now
     SnapshotsChanged set(DecisionDraft draft, ChangeGuard order, Optional<String> obstacle, String node, long nowSeconds) {
         var change = order.getSet();
         boolean turnsOn = change.getSetting() == Setting.DAYS && change.getValue() != 0 && !isOn();
-        var refusal = malformation(change).or(() -> obstacle.filter(_ -> turnsOn));
+        boolean pauses = change.getSetting() == Setting.PAUSE && change.getValue() != 0;
+        var refusal = malformation(change).or(() -> obstacle.filter(_ -> turnsOn || pauses));
         if (refusal.isPresent()) {
             return SnapshotDesk.refused(refusal.get());
         }
@@ -206,6 +207,9 @@ final class SnapshotGuard {
             case LIMIT -> Optional.of("at most " + LIMITS_MAX + " users can have limits of their own: remove one, or raise everybody's")
                     .filter(_ -> limits > LIMITS_MAX + 1 && change.getValue() != 0);
             case PAUSE -> Optional.empty();
+            // The present count takes back a lower one that waits. Any other count has to be judged with the whole schedule.
+            case HOURLY, DAILY, MONTHLY -> Optional.of("the schedule has changed meanwhile: try again").filter(_ ->
+                    change.getValue() != SnapshotPeriod.valueOf(change.getSetting().name()).kept(state.snapshots().schedule()));
             default -> Optional.of(SnapshotDesk.UNKNOWN_REQUEST);
         };
     }
@@ -225,7 +229,7 @@ final class SnapshotGuard {
                 if (!stored().getLooseningsList().contains(loosening)) {
                     update(draft, guard -> {
                         drop(guard, other -> isSameSetting(other, change));
-                        guard.addLoosenings(loosening);
+                        guard.addLoosenings(loosening).setLastLooseningNr(loosening.getNr());
                     });
                 }
             } else {
@@ -237,7 +241,8 @@ final class SnapshotGuard {
 
     private Loosening waiting(GuardChange change, String node) {
         return stored().getLooseningsList().stream().filter(one -> one.getChange().equals(change)).findAny()
-                .orElseGet(() -> Loosening.newBuilder().setChange(change).setNode(node).setAskedClockSeconds(clockSeconds()).build());
+                .orElseGet(() -> Loosening.newBuilder().setChange(change).setNode(node).setAskedClockSeconds(clockSeconds())
+                        .setNr(stored().getLastLooseningNr() + 1).build());
     }
 
     private SnapshotsChanged answer(List<Loosening> deferred, long nowSeconds) {
@@ -257,10 +262,17 @@ final class SnapshotGuard {
             case HOURLY -> change.getValue() < schedule.getHourly();
             case DAILY -> change.getValue() < schedule.getDaily();
             case MONTHLY -> change.getValue() < schedule.getMonthly();
-            case PAUSE -> change.getValue() != 0 && !schedule.getPaused();
+            case PAUSE -> schedule.getPaused() ? change.getValue() == 0 && isBeyondCounts() : change.getValue() != 0;
             case LIMIT -> AlarmLimits.raises(stored().getLimitsList(), change);
             case RELEASE, DELETE, SETTING_UNSPECIFIED, UNRECOGNIZED -> true;
         };
+    }
+
+    /// A count that was lowered during a pause deletes its snapshots only at the pause's end.
+    private boolean isBeyondCounts() {
+        var resumed = state.snapshots().schedule().toBuilder().clearPaused().build();
+        return Stream.of(SnapshotPeriod.HOURLY, SnapshotPeriod.MONTHLY)
+                .anyMatch(period -> !period.expired(state.snapshots().scheduled(period), resumed, stored().getDays()).isEmpty());
     }
 
     private void apply(DecisionDraft draft, GuardChange change) {

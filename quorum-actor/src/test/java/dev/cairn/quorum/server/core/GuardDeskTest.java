@@ -18,6 +18,7 @@ import dev.cairn.transaction.SnapshotPeriod;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.stream.Collectors;
@@ -127,6 +128,7 @@ class GuardDeskTest {
         volume.failOver();
         volume.changeOldFiles(ANN, 1, "/shared/letters");
         volume.run(Duration.ofDays(9));
+        volume.failOver();
         assertThat(alarms()).singleElement().satisfies(alarm -> {
             assertThat(alarm.getSnapshot()).isEqualTo("hourly-2027-01-04T11").isIn(volume.names());
             assertThat(alarm.getChanged().getFiles()).isEqualTo(2001);
@@ -151,6 +153,70 @@ class GuardDeskTest {
         volume.run(Duration.ofHours(25));
         assertThat(volume.names()).doesNotContain("hourly-2027-01-04T10");
         assertThat(alarms()).isEmpty();
+    }
+
+    @Test
+    void an_alarm_that_stands_hides_no_later_attack() {
+        volume.schedule(24, 0, 0);
+        guard(7);
+        volume.changeOldFiles(ANN, 1000, "/a");
+        volume.run(Duration.ofHours(2));
+        volume.changeOldFiles(ANN, 1000, "/a");
+        assertThat(alarms()).singleElement().extracting(MassChange::getSnapshot, MassChange::getWidenings)
+                .containsExactly("hourly-2027-01-04T10", 1);
+        volume.run(Duration.ofDays(3));
+        assertThat(volume.delete("hourly-2027-01-07T11").getDeferredCount()).isOne();
+        volume.changeOldFiles(ANN, 1000, "/a");
+        volume.run(Duration.ofDays(2));
+        assertThat(alarms()).extracting(MassChange::getSnapshot).containsExactly("hourly-2027-01-04T10", "hourly-2027-01-07T12")
+                .isSubsetOf(volume.names());
+        IntStream.rangeClosed(1, MassChangeAlarm.ALARMS_MAX).forEach(other -> volume.changeOldFiles(ANN + other, 1000, "/a"));
+        assertThat(alarms().getLast().getWidenings()).as("further mails").isEqualTo(2);
+    }
+
+    @Test
+    void the_present_count_takes_back_a_lower_one() {
+        volume.schedule(24, 0, 3);
+        guard(1);
+        volume.schedule(2, 0, 1);
+        assertThat(volume.set(Setting.HOURLY, 24).getRefused()).isEmpty();
+        assertThat(volume.set(Setting.HOURLY, 1000).getRefused()).isNotEmpty();
+        volume.run(Duration.ofDays(2));
+        assertThat(volume.state.snapshots().schedule()).matches(counts -> counts.getHourly() == 24 && counts.getMonthly() == 1);
+    }
+
+    @Test
+    void the_end_of_a_pause_waits_if_it_deletes_snapshots() {
+        volume.schedule(0, 0, 1);
+        volume.tick(MINUTE);
+        volume.run(Duration.ofDays(40));
+        volume.set(Setting.PAUSE, 1);
+        volume.schedule(0, 0, 0);
+        guard(2);
+        assertThat(volume.set(Setting.PAUSE, 0).getDeferredCount()).isOne();
+        volume.run(Duration.ofHours(47));
+        assertThat(volume.names()).contains("monthly-2027-02-01T00");
+        volume.schedule(0, 0, 1);
+        assertThat(volume.set(Setting.PAUSE, 0).getDeferredCount()).isZero();
+        assertThat(volume.state.snapshots().schedule().getPaused()).isFalse();
+    }
+
+    @Test
+    void each_request_is_news_however_many_wait() {
+        volume.schedule(30, 0, 0);
+        guard(7);
+        volume.run(Duration.ofHours(30));
+        IntStream.range(0, 25).forEach(uid -> setLimit(ANN + uid, 5000));
+        var told = new HashSet<Integer>();
+        for (var name : List.of(FIRST_DAILY, "hourly-2027-01-05T10", FIRST_DAILY)) {
+            volume.delete(name);
+            var newest = volume.report().getLoosenings(0);
+            assertThat(newest.getChange().getSnapshot()).isEqualTo(name);
+            assertThat(told.add(newest.getNr())).isTrue();
+            if (told.size() == 2) {
+                volume.order(ChangeGuard.newBuilder().setCancel(true));
+            }
+        }
     }
 
     @Test
@@ -182,8 +248,6 @@ class GuardDeskTest {
         assertThat(volume.oldFileRule().getSeq()).isZero();
         guard(7);
         volume.run(Duration.ofDays(2));
-        volume.create("nightly", true);
-        volume.delete("nightly");
         volume.create("nightly", true);
         volume.tick(MINUTE);
         assertThat(volume.oldFileRule().getSeq()).isEqualTo(volume.state.snapshots().named("daily-2027-01-05T00").orElseThrow().getSeq());
