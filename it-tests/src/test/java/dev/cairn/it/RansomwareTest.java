@@ -55,9 +55,7 @@ class RansomwareTest {
             Scratch.await(NEWS_WITHIN, "the hourly snapshot", () -> !TwoSites.snapshots(gateway.mount, "hourly-").isEmpty());
             var guarded = names(gateway);
 
-            int port = Scratch.freePort();
-            var attack = CompletableFuture.runAsync(() -> script("attack", share, FILES, cluster.scratch.dir, port),
-                    Threads.each("attack"));
+            var attack = CompletableFuture.runAsync(() -> script("attack", share, FILES, cluster.scratch.dir), Threads.each("attack"));
             tryToDelete(client, guarded);
             awaitMail("guard-loosening", "the end of the guard", "the deletion of snapshot " + guarded.getFirst());
             firstClock.advance(Duration.ofDays(365));
@@ -65,7 +63,7 @@ class RansomwareTest {
             tryToDelete(client, guarded);
             attack.join();
             awaitMail("mass-change", "www-data (uid 33) has overwritten or deleted", "smbd");
-            Scratch.await(NEWS_WITHIN, "all counts", () -> gateway.status().contains("deleted %d old files".formatted(FILES)));
+            awaitStatus(gateway, "deleted %d old files".formatted(FILES));
 
             machines.forEach(Machine::kill);
             machines.stream().map(machine -> CompletableFuture.supplyAsync(machine::up, Threads.each("up"))).toList()
@@ -75,7 +73,7 @@ class RansomwareTest {
             Scratch.await(NEWS_WITHIN, "the mail about the whole share", () -> mailedRestore().endsWith("/shared"));
             gateway.cairn((Object[]) mailedRestore().split(" ", -1)).orFail();
             script("verify", share, FILES);
-            Scratch.await(NEWS_WITHIN, "the forecast", () -> gateway.status().contains("expiring snapshots return"));
+            awaitStatus(gateway, "expiring snapshots return");
             System.out.println(gateway.status() + Files.readString(mailbox));
 
             gateway.cairn("snapshot", "alarm", "--dismiss", gateway.mount).orFail();
@@ -125,6 +123,11 @@ class RansomwareTest {
         }
         assertThat(machine.cairn("snapshot", "delete", "--force", "%", machine.mount).code()).isOne();
         assertThat(names(machine)).containsAll(guarded);
+    }
+
+    private static void awaitStatus(Machine machine, String words) {
+        Awaitility.await().atMost(NEWS_WITHIN).pollInterval(Duration.ofSeconds(1))
+                .untilAsserted(() -> assertThat(machine.status()).contains(words));
     }
 
     private void awaitMail(String... words) {

@@ -59,6 +59,8 @@ class SnapshotGuardTest {
             assertThat(status(volume)).contains("guard-loosening", "the deletion of snapshot " + daily);
             assertThat(volume.df("data", "snapshots")).isGreaterThan(volume.df("data", "total") * 3 / 4);
 
+            // Version 0.9 goes by the counts alone.
+            snapshot(volume, "schedule --daily 3 --monthly 2").orFail();
             volume.down();
             var older = Release.V0_9.launcher().toString();
             for (var command : List.of("up --state %s %s", "snapshot create --json by-0.9 --path %2$s", "down --state %s")) {

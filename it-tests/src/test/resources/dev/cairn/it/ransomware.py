@@ -1,7 +1,8 @@
-"""ransomware.py fill|verify SHARE FILES, or attack SHARE FILES DIRECTORY PORT: the share of RansomwareTest.
+"""ransomware.py fill|verify SHARE FILES, or attack SHARE FILES DIRECTORY: the share of RansomwareTest.
 
-The attack starts a Samba of its own on the loopback address, with the configuration of deploy/, and works through it.
+The attack starts a Samba in a network namespace of its own, with the configuration of deploy/, and works through it.
 """
+import ctypes
 import os
 import random
 import re
@@ -15,6 +16,9 @@ from pathlib import Path
 USER = 'www-data'
 FILES_PER_FOLDER = 500
 YEAR_2015 = 1_420_070_400
+# Samba's Python client knows no other port.
+SMB_PORT = 445
+CLONE_NEWNET = 0x40000000
 SAMPLE = Path(__file__).parents[7] / 'deploy/gateways/smb.conf'
 
 
@@ -44,11 +48,13 @@ def verify(share, count):
         assert (share / name).read_bytes() == contents(name), name
 
 
-def start_samba(share, directory, port):
+def start_samba(share, directory):
+    assert ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0
+    subprocess.run(['ip', 'link', 'set', 'lo', 'up'], check=True)
     home = directory / 'samba'
     home.mkdir()
     directory.chmod(0o755)
-    own = [f'smb ports = {port}', 'interfaces = 127.0.0.1', 'bind interfaces only = yes', f'log file = {home}/log']
+    own = [f'smb ports = {SMB_PORT}', 'interfaces = 127.0.0.1', 'bind interfaces only = yes', f'log file = {home}/log']
     own += [f'{kind} = {home}' for kind in ('private dir', 'lock directory', 'state directory', 'cache directory', 'pid directory')]
     own.append(f'ncalrpc dir = {home}/ncalrpc')
     config = home / 'smb.conf'
@@ -57,16 +63,16 @@ def start_samba(share, directory, port):
     server = subprocess.Popen(['smbd', '--foreground', '-s', config], stdin=subprocess.DEVNULL)
     while server.poll() is None:
         with socket.socket() as probe:
-            if probe.connect_ex(('127.0.0.1', port)) == 0:
+            if probe.connect_ex(('127.0.0.1', SMB_PORT)) == 0:
                 return server, config
         time.sleep(0.1)
     raise AssertionError((home / 'log').read_text())
 
 
-def attack(share, count, directory, port):
+def attack(share, count, directory):
     from samba import credentials
     from samba.samba3 import libsmb_samba_internal, param
-    server, config = start_samba(share, Path(directory), int(port))
+    server, config = start_samba(share, Path(directory))
     try:
         settings = param.get_context()
         settings.load(str(config))
