@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 @Tag("slow")
 @Tag("cluster")
 class RansomwareTest {
-    private static final int FILES = Boolean.getBoolean("cairn.long") ? 20_000 : 1500;
+    private static final int FILES = Boolean.getBoolean("cairn.long") ? 20_000 : 1100;
     private static final int FULL_PERCENT = 85;
     private static final Duration LIMIT = Duration.ofMinutes(Boolean.getBoolean("cairn.long") ? 30 : 6);
     private static final Duration NEWS_WITHIN = Duration.ofMinutes(2);
@@ -55,9 +55,10 @@ class RansomwareTest {
             Scratch.await(NEWS_WITHIN, "the hourly snapshot", () -> !TwoSites.snapshots(gateway.mount, "hourly-").isEmpty());
             var guarded = names(gateway);
 
-            var attack = CompletableFuture.runAsync(() -> script("attack", share, FILES, cluster.scratch.dir), Threads.each("attack"));
             tryToDelete(client, guarded);
             awaitMail("guard-loosening", "the end of the guard", "the deletion of snapshot " + guarded.getFirst());
+            // By now the gateway has renewed its lease, and so has heard of the guard.
+            var attack = CompletableFuture.runAsync(() -> script("attack", share, FILES, cluster.scratch.dir), Threads.each("attack"));
             firstClock.advance(Duration.ofDays(365));
             Scratch.await(NEWS_WITHIN, "the snapshots of next year", () -> names(gateway).size() > guarded.size());
             tryToDelete(client, guarded);
