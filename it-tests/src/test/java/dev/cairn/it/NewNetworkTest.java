@@ -2,12 +2,15 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.QuorumSlot;
 import dev.cairn.it.OwnedCluster.Machine;
+import dev.cairn.node.member.Readdressing;
 import dev.cairn.util.Threads;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
@@ -54,6 +57,13 @@ class NewNetworkTest {
             Stream.of(start(a, moves(moved(a), moved(b), c.listen.replace("127.0.0.1", "127.0.0.3"))), start(b, right),
                     start(withoutSlot, with(right, "--listen", moved(withoutSlot)))).toList().forEach(CompletableFuture::join);
             write(b, "without c");
+            // A move that is interrupted has changed only the label.
+            var member = c.state.dir().resolve("member.json");
+            var unmoved = Files.readString(member);
+            Readdressing.plan(c.state, Stream.of(a, b, c).map(machine -> slotAt(List.of(a, b, c).indexOf(machine), moved(machine)))
+                    .toList(), Optional.empty()).apply();
+            Files.writeString(member, unmoved);
+            Scratch.refused(c.up(), "repeat the command with --move");
             var late = start(c, right);
             a.up(right).orFail();
             late.join();
@@ -76,6 +86,11 @@ class NewNetworkTest {
 
     private static String moved(Machine machine) {
         return machine.listen.replace("127.0.0.1", "127.0.0.2");
+    }
+
+    private static QuorumSlot slotAt(int nr, String listen) {
+        var parts = listen.split(":", -1);
+        return new QuorumSlot(nr, parts[0], Integer.parseInt(parts[1]));
     }
 
     private static Object[] moves(String first, String second, String third) {

@@ -134,9 +134,12 @@ stalls() {
 }
 
 fill_volume() {
+    local holder
+    holder=$(holders)
     refused 'No space left' on a 'fallocate -l $(($(df -B1 --output=avail /archive | tail -n 1) * 19 / 20)) /archive/filler
         cat /dev/zero >/archive/rest'
     await_status a data-low
+    [ "$(holders)" = "$holder" ]
 }
 
 # The leader loses a disk, because its machine dies next, and the volume has only two replicas.

@@ -75,10 +75,9 @@ for block in range(0, 256, 3): os.pwrite(fd, os.pread(fd, 4096, block * 4096), b
     says 1 'database: OK$' cairn sum --check "$mount/database" "$mount/read"
     for lister in 'cairn sum' 'sha256sum --tag' 'md5sum --binary' 'cairn sum --json'; do
         { echo '# photos'; $lister "$mount/database"; } > "$mount/manifest"
-        says 1 'does not check the files that it lists; run "sha256sum --check' cairn sum --check "$mount/manifest"
+        says 0 'only its own bytes, NOT the listed files' cairn sum --check "$mount/manifest"
     done
-    says 0 'warning: .*manifest: is a manifest' cairn sum --check "$mount/database" "$mount/manifest"
-    says 0 'manifest: OK$' cairn sum --check -r "$mount/manifest"
+    says 0 'warning: .*manifest is a manifest.*run "sha256sum --check' cairn sum --check --json "$mount/database" "$mount/manifest"
     rm "$mount/manifest"
 
     cairn snapshot create then "$mount"

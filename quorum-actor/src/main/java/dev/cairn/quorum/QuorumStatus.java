@@ -38,8 +38,10 @@ public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt ser
         this(slots, leader, server, term, troubles, SlotReach.UNKNOWN);
     }
 
-    /// With what other slots have said about themselves, which is more exact than their marks.
-    public QuorumStatus with(List<SlotTrouble> told) {
+    /// With what other slots have said about themselves, which is more exact than their marks. It holds only while they run.
+    public QuorumStatus with(List<SlotTrouble> everTold) {
+        var told = everTold.stream().filter(said -> slots.stream().anyMatch(slot -> slot.slot.nr() == said.slot() && slot.up)
+                || reach.running().contains(said.slot())).toList();
         var rest = troubles.stream().filter(known -> told.stream().noneMatch(said -> said.slot() == known.slot()));
         return new QuorumStatus(slots, leader, server, term, Stream.concat(rest, told.stream()).toList(), reach);
     }

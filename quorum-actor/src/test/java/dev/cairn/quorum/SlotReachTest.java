@@ -3,6 +3,8 @@ package dev.cairn.quorum;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotMark;
+import dev.cairn.quorum.journal.SlotTrouble;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -45,6 +47,15 @@ class SlotReachTest {
         assertThat(QuorumStatus.spare(early.reports())).isOne();
         assertThat(QuorumStatus.spare(later.reports())).isZero();
         assertThat(later.cuts()).hasValue("slot 1 at 10.0.0.2:1 and slot 2 at 10.0.0.3:1 both run, but cannot reach each other");
+    }
+
+    @Test
+    void aSlotThatIsOutAndThenStopsIsOnlyMissing() {
+        var told = List.of(new SlotTrouble(2, SlotMark.Health.DISK_FAILED, "its disk is full"));
+        assertThat(status(after(1, OTHERS_CUT), ALL, Set.of(0)).with(told).isOut(2)).isTrue();
+        var stopped = status(after(1, Map.of(1, reaches(0))), Set.of(0, 1), Set.of(0, 1)).with(told);
+        assertThat(stopped.troubles()).isEmpty();
+        assertThat(stopped.reports().getLast()).matches(slot -> slot.getVotes() && !slot.getUp());
     }
 
     @Test

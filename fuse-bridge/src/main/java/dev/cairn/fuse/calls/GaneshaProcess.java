@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.NullMarked;
 import org.slf4j.Logger;
@@ -34,14 +35,19 @@ final class GaneshaProcess {
     private static final Pattern CACHE = Pattern.compile("(?i)\\bAttr_Expiration_Time\\b(?!\\s*=\\s*0\\s*;)");
 
     private final Path process;
+    private final LongSupplier nanos;
     // The following fields are guarded by this.
     private CompletableFuture<Boolean> answer = CompletableFuture.completedFuture(false);
-    private long expiresNanos = System.nanoTime();
+    private long expiresNanos;
     private Optional<String> logged = Optional.empty();
+    /// A corrected file says nothing about what the process has loaded, or has cached before.
+    private volatile boolean mayHaveCached;
 
     /// @param process its directory in /proc
-    GaneshaProcess(Path process) {
+    GaneshaProcess(Path process, LongSupplier nanos) {
         this.process = process;
+        this.nanos = nanos;
+        expiresNanos = nanos.getAsLong();
     }
 
     /// @param beforeWaiting may throw, and the look then goes on
@@ -54,15 +60,15 @@ final class GaneshaProcess {
     }
 
     /// Another thread looks, because these files of /proc may wait for the process.
-    private synchronized CompletableFuture<Boolean> latestAnswer() {
-        if (answer.isDone() && System.nanoTime() - expiresNanos >= 0) {
+    synchronized CompletableFuture<Boolean> latestAnswer() {
+        if (answer.isDone() && nanos.getAsLong() - expiresNanos >= 0) {
             answer = CompletableFuture.supplyAsync(() -> note(doubt()), Threads.each("cairn-ganesha"));
         }
         return answer;
     }
 
     private synchronized boolean note(Optional<String> doubt) {
-        expiresNanos = System.nanoTime() + ANSWER_KEPT.toNanos();
+        expiresNanos = nanos.getAsLong() + ANSWER_KEPT.toNanos();
         if (doubt.isPresent() && !doubt.equals(logged)) {
             LOG.info("NFS refuses whatever an ACL withholds from anybody, because {} {}; see docs/guides/nfs.md",
                     ProcFiles.describe(process), doubt.get());
@@ -83,8 +89,11 @@ final class GaneshaProcess {
         try {
             var config = config(Path.of(option < 0 ? "" : arguments.get(option + 1)), 0);
             // A listing fills Ganesha's cache with attributes that lack the ACL, and the mode then decides.
-            return NO_CACHE.matcher(config).find() && !CACHE.matcher(config).find() ? Optional.empty()
-                    : Optional.of("may cache attributes, which only Attr_Expiration_Time = 0 in EXPORT_DEFAULTS prevents");
+            if (!NO_CACHE.matcher(config).find() || CACHE.matcher(config).find()) {
+                mayHaveCached = true;
+            }
+            return Optional.of("may cache attributes: set Attr_Expiration_Time = 0 in EXPORT_DEFAULTS, and restart it")
+                    .filter(_ -> mayHaveCached);
         } catch (IOException | InvalidPathException e) {
             return Optional.of("has a configuration that cannot be checked (%s)".formatted(e.getMessage()));
         }

@@ -113,7 +113,7 @@ public final class GatewayProcesses {
     }
 
     GaneshaProcess ganesha(Caller caller) {
-        return ganeshas.computeIfAbsent(caller, _ -> new GaneshaProcess(PROC.resolve(Integer.toString(caller.pid))));
+        return ganeshas.computeIfAbsent(caller, _ -> new GaneshaProcess(PROC.resolve(Integer.toString(caller.pid)), System::nanoTime));
     }
 
     synchronized void save(SavedMount.Builder saved) {
@@ -151,6 +151,10 @@ public final class GatewayProcesses {
             listeners.put(parent.pid, parent);
         }
         servers.put(gateway.pid, gateway);
+        if (fences && gateway.isGanesha()) {
+            // Its files are most likely still those that it has loaded.
+            var _ = ganesha(gateway).latestAnswer();
+        }
         publish();
         if (mountEnded) {
             fence("the mount has ended");

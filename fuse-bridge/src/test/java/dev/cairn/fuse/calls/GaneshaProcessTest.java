@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -16,6 +17,7 @@ class GaneshaProcessTest {
 
     @TempDir
     Path process;
+    private volatile long nowNanos;
 
     @BeforeEach
     void startAsOnDebian13() throws IOException {
@@ -38,7 +40,7 @@ class GaneshaProcessTest {
     }
 
     private boolean readsAcls() {
-        return new GaneshaProcess(process).readsAcls(() -> {});
+        return new GaneshaProcess(process, () -> nowNanos).readsAcls(() -> {});
     }
 
     @Test
@@ -48,6 +50,17 @@ class GaneshaProcessTest {
             load(1, "libganesha_nfsd.so." + version, "");
             assertThat(readsAcls()).as(version).isFalse();
         }
+    }
+
+    @Test
+    void a_corrected_configuration_counts_only_for_the_next_process() throws IOException {
+        configure("main.conf", "");
+        var running = new GaneshaProcess(process, () -> nowNanos);
+        assertThat(running.readsAcls(() -> {})).isFalse();
+        configure("main.conf", UNCACHED);
+        nowNanos = Duration.ofMinutes(1).toNanos();
+        assertThat(running.readsAcls(() -> {})).isFalse();
+        assertThat(readsAcls()).isTrue();
     }
 
     @Test

@@ -40,6 +40,10 @@ public record MemberFile(StateDirectory state) {
     /// At a boot the address may come after the node.
     public void requireAddress(SlotTable slots) throws IOException {
         var member = read();
+        if (member.hasSlot() && slots.all().size() > 1 && slot(member, slots).isEmpty()
+                && slots.slot(member.getSlot()).filter(own -> own.since() == member.getSlotSince()).isPresent()) {
+            throw new IOException("a change of this machine's address was interrupted; repeat the command with --move");
+        }
         var failure = HostPort.bindFailure(member.getAddress(), 0);
         if (failure.isPresent()) {
             throw new IOException("this machine does not have its address %s (%s); bring up its network, or give it another address%s"

@@ -282,7 +282,9 @@ final class PeerKeeper {
 
     /// A disk that hangs fails no call. It may also hold up this thread, which then notices no flush.
     private Optional<SlotTrouble> hanging() {
-        boolean hangs = peer.flushHangs() || System.nanoTime() - tendedNanos > SlotPeer.FLUSH_HANGS_AFTER.plus(TICK).toNanos();
+        // Closing a peer may take long on a sound disk.
+        boolean hangs = peer.flushHangs()
+                || (peer.isOpen() && System.nanoTime() - tendedNanos > SlotPeer.FLUSH_HANGS_AFTER.plus(TICK).toNanos());
         return !hangs ? Optional.empty() : Optional.of(new SlotTrouble(settings.self(), Health.CATCHING_UP,
                 "slot %d waits for a disk that does not answer; its journal is in %s".formatted(settings.self(), settings.directory())));
     }

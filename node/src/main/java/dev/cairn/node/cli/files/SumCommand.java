@@ -13,7 +13,7 @@ import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.HexFormat;
-import java.util.List;
+import java.util.Set;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -21,8 +21,8 @@ import picocli.CommandLine.Option;
         description = {"Prints the SHA-256 of files, in the format of sha256sum.", "",
             "It reads a file only when the volume does not know the sum of its current contents. Scrubs, tier agents and this "
             + "command record sums. Exits with 1 when a file cannot be read or fails the check.", "",
-            "Unlike sha256sum, --check takes the files themselves and no manifest. It refuses if it is given only manifests, unless "
-            + "-r or --json is given too. To check the files that a manifest lists, run sha256sum --check."})
+            "Unlike sha256sum, --check takes the files themselves and no manifest. To check the files that a manifest lists, "
+            + "run sha256sum --check."})
 final class SumCommand extends EachFileCommand {
     private static final String CHANGED = "changed while it was read";
     private static final AdminRequest STAT = AdminRequest.newBuilder().setStatMore(StatMore.newBuilder().setSha256(true)).build();
@@ -30,21 +30,12 @@ final class SumCommand extends EachFileCommand {
     @Option(names = {"-c", "--check"}, description = "Read every file, also offline ones, and compare it with its recorded sum.")
     boolean check;
 
+    private Set<Path> named = Set.of();
+
     @Override
     public void run() {
-        var manifests = check ? files.stream().filter(file -> SumManifest.isOne(located(file))).toList() : List.<Path>of();
-        // Whoever knows sha256sum would take a success for proof of the listed files. That program has neither of these options.
-        if (manifests.size() == files.size() && !recursive && !json) {
-            manifests.forEach(file -> fail(file, notChecked(file) + "; add -r to check the manifest's own bytes"));
-            return;
-        }
-        manifests.forEach(file -> progress().warn(file + ": " + notChecked(file)));
+        named = Set.copyOf(files);
         super.run();
-    }
-
-    private static String notChecked(Path manifest) {
-        return "is a manifest, and this command does not check the files that it lists; run \"sha256sum --check %s\" for those"
-                .formatted(Advice.quote(manifest));
     }
 
     @Override
@@ -84,8 +75,15 @@ final class SumCommand extends EachFileCommand {
         // sha256sum begins a line with a backslash when the name in it is escaped.
         var escaped = name.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r");
         var mark = escaped.equals(name) ? "" : "\\";
+        // Whoever knows sha256sum would take a bare OK for proof of the listed files.
+        boolean isManifest = check && !differs && named.contains(file) && SumManifest.isOne(located(file));
+        if (isManifest) {
+            progress().warn("%s is a manifest, and the files that it lists have NOT been checked; run \"sha256sum --check %s\" for those"
+                    .formatted(file, Advice.quote(file)));
+        }
         if (json) jsonLine(FileSum.newBuilder().setPath(name).setSha256(hex(sum)).setRecorded(hex(known)).setRead(read));
-        else if (check) print("%s%s: %s", mark, escaped, differs ? "FAILED" : known.isEmpty() ? "OK (no earlier sum)" : "OK");
+        else if (check) print("%s%s: %s", mark, escaped, differs ? "FAILED"
+                : isManifest ? "OK (only its own bytes, NOT the listed files: use sha256sum --check)" : known.isEmpty() ? "OK (no earlier sum)" : "OK");
         else print("%s%s  %s", mark, hex(sum), escaped);
     }
 
