@@ -83,7 +83,8 @@ final class SumCommand extends EachFileCommand {
         }
         if (json) jsonLine(FileSum.newBuilder().setPath(name).setSha256(hex(sum)).setRecorded(hex(known)).setRead(read));
         else if (check) print("%s%s: %s", mark, escaped, differs ? "FAILED"
-                : isManifest ? "OK (only its own bytes, NOT the listed files: use sha256sum --check)" : known.isEmpty() ? "OK (no earlier sum)" : "OK");
+                : isManifest ? "OK (only its own bytes, NOT the listed files: use sha256sum --check)"
+                : known.isEmpty() ? "OK (no earlier sum)" : "OK");
         else print("%s%s  %s", mark, hex(sum), escaped);
     }
 
