@@ -41,6 +41,11 @@ public final class Attributes {
         return Inodes.load(tx, ino);
     }
 
+    public static Inode getOrNull(ReadTx tx, long ino) {
+        tx.lockToRead(ino);
+        return Inodes.loadOrNull(tx, ino);
+    }
+
     /// AGAIN only when the size grows while an earlier truncation is still freeing blocks. After DONE, when the inode
     /// (see getattr) is [Inode#truncating], call [#truncateStep] until it says so, in the background: nobody waits for it.
     public static Outcome set(Tx tx, long ino, SetAttr change, Time now) {

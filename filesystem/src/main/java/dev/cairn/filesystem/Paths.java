@@ -53,6 +53,12 @@ public final class Paths {
         return path;
     }
 
+    /// The path of the directory in which a file has its first name. Null when the file or that path is not known.
+    public byte[] ofHome(long ino) {
+        var file = Inodes.stored(items, ino);
+        return file == null ? null : of(file.home);
+    }
+
     /// @return null when the directory has no path
     public byte[] of(long dir, byte[] name) {
         byte[] path = of(dir);

@@ -165,7 +165,7 @@ public final class Reconciler {
         seen.busySinceNanos().forEach((loop, sinceNanos) -> {
             if (Math.min(nowNanos - sinceNanos, nowNanos - unservedNanos) > ROUND_MAX.toNanos()) {
                 faults.add(GatewayFault.advisory(loop + "-hangs", ("its task '%s' has hung for two minutes, so changes may not reach it; "
-                        + "end any stopped cairn gateway command, or run 'systemctl restart cairn-gateway' there").formatted(loop), ""));
+                        + "end any stopped command of the gateways, or run 'systemctl restart cairn-gateway' there").formatted(loop), ""));
             }
         });
         return faults;

@@ -1,7 +1,6 @@
 package dev.cairn.fuse.activity;
 
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Paths;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.linux.NameService;
@@ -99,8 +98,7 @@ public final class OldFileReporter {
         try {
             client.snapshots.read(batch.snapshotNr, (snapshot, _) -> {
                 var paths = new Paths(snapshot, Inode.ROOT_INO, _ -> {});
-                batch.inos.longStream().sorted().mapToObj(ino -> Inodes.stored(snapshot, ino))
-                        .map(file -> file == null ? Inode.ROOT_INO : file.home).distinct().map(paths::of)
+                batch.inos.longStream().sorted().mapToObj(paths::ofHome).distinct()
                         .map(path -> path == null ? "" : new String(path, StandardCharsets.UTF_8)).forEach(found::add);
             });
         } catch (Errno.Failure | CommittedItems.Unreadable e) {

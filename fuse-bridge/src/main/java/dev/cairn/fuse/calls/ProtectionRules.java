@@ -5,7 +5,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.ProjectTop;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.fuse.calls.Weakenings.Weakening;
@@ -61,7 +60,7 @@ public record ProtectionRules(Request request) {
         var all = new ArrayList<Before>();
         for (long ino : Arrays.stream(inos).sorted().distinct().toArray()) {
             tx.lockInode(ino, LockMode.WRITE);
-            var inode = Inodes.loadOrNull(tx, ino);
+            var inode = Attributes.getOrNull(tx, ino);
             // The temporary file of a staging leaves its project, and has no name.
             if (inode != null && inode.nlink > 0) {
                 all.add(new Before(ino, inode.retainedUntil, inode.project));
@@ -69,7 +68,7 @@ public record ProtectionRules(Request request) {
         }
         change.run();
         for (var before : all) {
-            var after = Inodes.load(tx, before.ino);
+            var after = Attributes.get(tx, before.ino);
             if (after.retainedUntil < before.retainedUntil && tx.volumeSeconds() < before.retainedUntil) {
                 foundInAttempt("retention", after.retainedUntil == 0 ? "ended a retention"
                         : "shortened a retention to " + date(after.retainedUntil), before.ino);
@@ -102,7 +101,7 @@ public record ProtectionRules(Request request) {
             return;
         }
         tx.lockInode(ino, LockMode.WRITE);
-        byte[] former = Xattrs.valueOrNull(tx, Inodes.load(tx, ino), name);
+        byte[] former = Xattrs.valueOrNull(tx, Attributes.get(tx, ino), name);
         if (Arrays.equals(former, value)) {
             return;
         }

@@ -156,6 +156,10 @@ class PrintedCommandsTest {
         if (spec.name().equals("fence")) {
             return given.hasMatchedOption("--volume") || given.hasMatchedPositional(0);
         }
+        // The period may be left out before the directory.
+        if (spec.name().equals("guard")) {
+            return given.originalArgs().getLast().equals("DIR");
+        }
         var places = spec.positionalParameters().stream().filter(parameter -> parameter.paramLabel().matches("DIR.*|.?META DATA.*"))
                 .toList();
         boolean needsState = spec.findOption("--state") != null && places.isEmpty();
