@@ -16,6 +16,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
@@ -139,6 +140,13 @@ public final class GuardRules {
     /// Whether the guard lacks a snapshot of the last day, whatever the time of day says.
     public boolean isDailyOverdue(long clockSeconds) {
         return guard.getDays() > 0 && dailyAgesSeconds(clockSeconds).noneMatch(age -> age < DAILY_GAP_SECONDS_MAX);
+    }
+
+    /// The daily snapshot that gives its place to an overdue one. It has had its period, although a higher count would keep it.
+    public Optional<SnapshotInfo> replaceable(long clockSeconds) {
+        return scheduled(SnapshotPeriod.DAILY).stream()
+                .filter(daily -> !daily.getHeld() && clockSeconds - madeSeconds(daily) >= periodSeconds).findFirst()
+                .filter(_ -> isDailyOverdue(clockSeconds));
     }
 
     /// How many of the volume's places for snapshots the wanted one has to leave free. Overdue daily snapshots need a place for each day

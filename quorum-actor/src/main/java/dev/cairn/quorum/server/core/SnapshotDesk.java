@@ -188,12 +188,18 @@ final class SnapshotDesk {
     private boolean delete(DecisionDraft draft, SnapshotInfo info, ServerRequest... waiting) {
         boolean begins = !leases.isDeleting(info.getNr());
         var guardedSeconds = state.snapshots().rules().guardedForSeconds(info, guard.clockSeconds());
-        if (begins && (waiting.length > 0 ? guardedSeconds.isPresent() : guardedSeconds.orElse(0) > 0)) return false;
+        boolean isGuarded = waiting.length > 0 ? guardedSeconds.isPresent()
+                : guardedSeconds.orElse(0) > 0 && !replaceable().equals(Optional.of(info));
+        if (begins && isGuarded) return false;
         leases.beginDeletion(info.getNr(), List.of(waiting));
         if (!leases.isLeased(info.getNr())) finishDeletion(draft, info.getNr());
         // The mounts of a full volume learn that blocks are on their way, so their writers wait.
         else if (begins) draft.pushGrowth();
         return true;
+    }
+
+    private Optional<SnapshotInfo> replaceable() {
+        return state.snapshots().count() < SNAPSHOTS_MAX ? Optional.empty() : state.snapshots().rules().replaceable(guard.clockSeconds());
     }
 
     void expireLeases(DecisionDraft draft, long nowNanos) {
@@ -226,6 +232,7 @@ final class SnapshotDesk {
         state.snapshots().all().filter(info -> SnapshotKind.mustGo(info, state::report, nowSeconds)
                         || (!info.getHeld() && state.snapshots().rules().isDeletionDue(info, guard.clockSeconds()))).toList()
                 .forEach(info -> delete(draft, info));
+        replaceable().ifPresent(info -> delete(draft, info));
         boolean wanted = false;
         for (var period : SnapshotPeriod.values()) {
             expire(draft, period);

@@ -93,6 +93,16 @@ class GuardDeskTest {
     }
 
     @Test
+    void a_daily_snapshot_that_has_had_its_period_gives_way_when_no_place_is_left() {
+        guard(2);
+        volume.run(Duration.ofDays(3));
+        IntStream.range(0, SnapshotDesk.SNAPSHOTS_MAX).forEach(nr -> volume.create("manual-" + nr, true));
+        volume.schedule(0, 30, 0);
+        volume.run(Duration.ofDays(10));
+        assertThat(volume.names()).hasSize(SnapshotDesk.SNAPSHOTS_MAX).contains("daily-2027-01-16T00", "daily-2027-01-17T00");
+    }
+
+    @Test
     void a_manual_snapshot_goes_at_once_and_cannot_take_the_daily_ones_name() {
         volume.create(FIRST_DAILY, true);
         guard(7);
