@@ -55,9 +55,10 @@ public final class GuardRules {
         }
     }
 
-    /// The guard's clock has begun at the time of day, so that time fits a snapshot from before the guard.
-    public static long madeSeconds(SnapshotInfo snapshot) {
-        return snapshot.hasMadeClockSeconds() ? snapshot.getMadeClockSeconds() : snapshot.getCreatedSeconds();
+    /// The guard's clock has begun at the time of day, so that time fits a snapshot from before the guard, unless it lay in the future.
+    public long madeSeconds(SnapshotInfo snapshot) {
+        long seconds = snapshot.hasMadeClockSeconds() ? snapshot.getMadeClockSeconds() : snapshot.getCreatedSeconds();
+        return snapshot.getNr() <= guard.getBeganAfterNr() ? Math.min(seconds, guard.getBeganSeconds()) : seconds;
     }
 
     List<SnapshotInfo> scheduled(SnapshotPeriod period) {

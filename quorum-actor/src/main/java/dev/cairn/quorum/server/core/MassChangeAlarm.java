@@ -64,7 +64,7 @@ final class MassChangeAlarm {
             return Optional.empty();
         }
         var ofYesterday = holdable.reversed().stream()
-                .filter(one -> guard.clockSeconds() - GuardRules.madeSeconds(one) >= GuardRules.DAY_SECONDS).findFirst();
+                .filter(one -> guard.clockSeconds() - state.snapshots().rules().madeSeconds(one) >= GuardRules.DAY_SECONDS).findFirst();
         return Optional.of(OldFileRule.newBuilder().setSeq(ofYesterday.orElse(holdable.getLast()).getSeq())
                 .setBeforeSeconds(Math.max(nowSeconds, guard.clockSeconds()) - OLD_AFTER.toSeconds())
                 .setSnapshotNr(holdable.getLast().getNr()).build());

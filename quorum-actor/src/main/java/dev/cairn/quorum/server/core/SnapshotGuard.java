@@ -73,7 +73,7 @@ final class SnapshotGuard {
         unstoredNanos %= SECOND_NANOS;
         change.accept(guard);
         if (guard.getDays() == 0 && guard.getLooseningsCount() == 0) {
-            guard.clearClockSeconds().clearLastLooseningNr();
+            guard.clearClockSeconds().clearLastLooseningNr().clearBeganSeconds().clearBeganAfterNr();
         }
         draft.emit(SnapshotTable.storing(schedule, guard.build()));
     }
@@ -190,7 +190,8 @@ final class SnapshotGuard {
             return answer(Stream.of(change).filter(this::isLoosening).map(one -> waiting(one, node)).toList(), nowSeconds);
         }
         if (turnsOn) {
-            update(draft, guard -> guard.setDays(change.getValue()).setClockSeconds(nowSeconds).clearLoosenings());
+            update(draft, guard -> guard.setDays(change.getValue()).setClockSeconds(nowSeconds).clearLoosenings()
+                    .setBeganSeconds(nowSeconds).setBeganAfterNr(state.snapshots().lastNr()));
         }
         return request(draft, List.of(change), node, nowSeconds);
     }

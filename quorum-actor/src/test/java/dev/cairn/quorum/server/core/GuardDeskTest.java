@@ -103,6 +103,17 @@ class GuardDeskTest {
     }
 
     @Test
+    void a_snapshot_from_a_wrong_clock_before_the_guard_does_not_count_for_a_later_day() {
+        volume.schedule(0, 1, 0);
+        volume.stepClock(Duration.ofDays(365));
+        volume.tick(MINUTE);
+        volume.stepClock(Duration.ofDays(-365));
+        guard(2);
+        volume.run(Duration.ofDays(4));
+        assertThat(volume.names()).containsExactly("daily-2027-01-07T00", "daily-2027-01-08T00");
+    }
+
+    @Test
     void a_manual_snapshot_goes_at_once_and_cannot_take_the_daily_ones_name() {
         volume.create(FIRST_DAILY, true);
         guard(7);
