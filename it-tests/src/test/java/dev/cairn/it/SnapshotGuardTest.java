@@ -35,7 +35,8 @@ class SnapshotGuardTest {
             assertThat(snapshot(volume, "schedule --pause --monthly 0").orFail().out()).contains("is paused").doesNotContain("deleting");
             assertThat(snapshot(volume, "schedule --resume --dry-run --json").orFail().err()).contains("deleting " + monthly);
             assertThat(TestVolume.shell("cat /dev/zero >%s/full".formatted(volume.mount)).err()).contains("No space left");
-            assertThat(snapshot(volume, "guard --dry-run 3d").orFail().out()).contains("keep its space for 3 days", "ENOSPC");
+            assertThat(snapshot(volume, "guard --dry-run 3d").orFail().out()).contains("keep its space for 3 days", "ENOSPC",
+                    "room for a second copy");
             assertThat(snapshot(volume, "guard").orFail().out()).contains("off");
             Scratch.refused(snapshot(volume, "guard 31d"), "1 to 30 days");
             assertThat(snapshot(volume, "guard 12h").code()).isEqualTo(2);
@@ -49,6 +50,9 @@ class SnapshotGuardTest {
                     .contains("ran cairn snapshot delete --force " + daily);
             assertThat(snapshot(volume, "schedule --resume").orFail().err()).contains("the end of the pause");
             snapshot(volume, "schedule --pause --hourly 24").orFail();
+            assertThat(snapshot(volume, "schedule --dry-run --hourly 2").orFail().err()).contains("only after 3 days");
+            assertThat(snapshot(volume, "restore %s %s".formatted(daily, volume.mount)).err()).contains("Guarded snapshots keep");
+            assertThat(snapshot(volume, "hold " + monthly).orFail().out()).contains("wait for 3 days");
             assertThat(snapshot(volume, "schedule --hourly 2").orFail().err()).contains("a count of 2 hourly snapshots waits");
             snapshot(volume, "schedule --hourly 24").orFail();
             assertThat(snapshot(volume, "guard").orFail().out()).doesNotContain("a count of", "the end of the pause");

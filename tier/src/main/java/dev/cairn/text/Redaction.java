@@ -26,6 +26,11 @@ public final class Redaction {
         return details.isEmpty() ? text : text + DETAILS + details;
     }
 
+    /// The text and then its details, if it has any, for a reader who may see both.
+    public static List<String> detailsApart(String text) {
+        return List.of(text.split(DETAILS, 2));
+    }
+
     public static Message of(Message report) {
         var redacted = report.toBuilder();
         report.getAllFields().forEach((field, value) -> {

@@ -128,6 +128,12 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
         return query(mount, client -> client.snapshots(GetSnapshots.newBuilder().setSizes(true)));
     }
 
+    /// 0 while the guard of snapshots is off.
+    public final int guardDays(Path path) {
+        var afterLast = GetSnapshots.newBuilder().setAfterNr(Integer.MAX_VALUE);
+        return ask(path, request -> request.setGetSnapshots(afterLast)).getSnapshots().getGuard().getDays();
+    }
+
     interface Query<T> {
         T run(AdminClient client) throws IOException;
     }

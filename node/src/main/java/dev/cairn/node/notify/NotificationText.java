@@ -8,6 +8,7 @@ import dev.cairn.node.status.Subject;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.FaultRecord;
+import dev.cairn.text.Redaction;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
@@ -74,7 +75,9 @@ final class NotificationText {
             var nodes = row.getNodesList().stream().limit(ClusterConditions.isShared(row.getName()) ? 1 : Long.MAX_VALUE).toList();
             lines.add("  %s, from %s: %s".formatted(row.getSeverity(), String.join(", ", nodes), row.getWhat()));
             if (!row.getConsequence()) {
-                lines.add("  what to do: " + row.getAction());
+                var parts = Redaction.detailsApart(row.getAction());
+                lines.add("  what to do: " + parts.getFirst());
+                parts.stream().skip(1).forEach(details -> lines.add("    " + details));
             }
         }
         lines.add("");

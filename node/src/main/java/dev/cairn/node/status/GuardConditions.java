@@ -28,7 +28,8 @@ public final class GuardConditions {
         var found = new ArrayList<Condition>();
         guard.getAlarmsList().forEach(alarm -> found.add(of(alarm)));
         if (guard.getLooseningCount() > 0) {
-            var listed = guard.getLooseningsList().stream().map(one -> "%s, as %s has asked".formatted(GuardText.of(one), one.getNode()))
+            var listed = guard.getLooseningsList().stream()
+                    .map(one -> "%s, as %s has asked (request %d)".formatted(GuardText.of(one), one.getNode(), one.getNr()))
                     .collect(Collectors.joining("; "));
             int more = guard.getLooseningCount() - guard.getLooseningsCount();
             // Each request has a new number, and the list always has the newest one. So each is mailed.
@@ -55,7 +56,7 @@ public final class GuardConditions {
         // The time tells the alarm from an earlier one that has just been dismissed.
         var name = "%s at %s".formatted(user, Instant.ofEpochSecond(alarm.getRaisedSeconds()));
         var subjects = IntStream.rangeClosed(Math.max(0, alarm.getWidenings() - REPORTS_MAX), alarm.getWidenings())
-                .mapToObj(nr -> Subject.Kind.USER.named(nr == 0 ? name : "%s, report %d".formatted(name, nr + 1))).toList();
+                .mapToObj(nr -> Subject.Kind.USER.named(nr == 0 ? name : "%s (report %d)".formatted(name, nr + 1))).toList();
         var remedy = restoreCommand(alarm).map(command -> command + " brings the files back, and only prints its plan with --dry-run");
         return new Condition(Name.MASS_CHANGE, Redaction.withDetails(GuardText.of(alarm), "the files are below " + changed.getPath()),
                 Redaction.withDetails(Name.MASS_CHANGE.action, remedy.orElse(""))).about(subjects);

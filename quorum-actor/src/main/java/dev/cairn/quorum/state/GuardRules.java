@@ -11,6 +11,7 @@ import dev.cairn.transaction.SnapshotPeriod;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -141,6 +142,17 @@ public final class GuardRules {
     /// Whether the guard lacks a snapshot of the last day, whatever the time of day says.
     public boolean isDailyOverdue(long clockSeconds) {
         return guard.getDays() > 0 && dailyAgesSeconds(clockSeconds).noneMatch(age -> age < DAILY_GAP_SECONDS_MAX);
+    }
+
+    /// The first scheduled snapshot since an alarm was dismissed. It has the restored files, and earlier ones have the encrypted files.
+    public Optional<SnapshotInfo> firstSinceDismissal() {
+        return scheduled.values().stream().flatMap(List::stream)
+                .filter(one -> guard.hasDismissedAfterNr() && one.getNr() > guard.getDismissedAfterNr())
+                .min(Comparator.comparingInt(SnapshotInfo::getNr));
+    }
+
+    public boolean lacksSnapshotSinceDismissal() {
+        return guard.getDays() > 0 && guard.hasDismissedAfterNr() && firstSinceDismissal().isEmpty();
     }
 
     /// The daily snapshot that gives its place to an overdue one. It has had its period, although a higher count would keep it.

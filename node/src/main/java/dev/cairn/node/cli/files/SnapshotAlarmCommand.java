@@ -15,9 +15,10 @@ import picocli.CommandLine.Option;
     "or ten times as many in a day. It holds the last snapshot from before, and blocks nobody. See docs/guides/ransomware.md."})
 @NullMarked
 final class SnapshotAlarmCommand extends VolumeCommand.AtDir {
-    @Option(names = "--dismiss", description = "End all alarms, and release their snapshots. The guard makes that release wait.")
+    @Option(names = "--dismiss", description = "End all alarms, make a daily snapshot, and release the alarms' snapshots. "
+            + "The guard makes that release wait.")
     boolean dismisses;
-    @Option(names = "--limit", paramLabel = "FILES", description = "Raise an alarm at so many old files in ten minutes. "
+    @Option(names = "--limit", paramLabel = "N", description = "Raise an alarm at so many old files in ten minutes. "
             + "0 returns to the usual limit. The guard makes a higher limit wait.")
     @Nullable Integer limit;
     @Option(names = "--user", paramLabel = "USER", description = "The limit is only for this user, by name or number.")

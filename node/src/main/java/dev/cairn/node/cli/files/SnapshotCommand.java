@@ -105,6 +105,8 @@ final class SnapshotCommand extends Cairn.Subcommand {
             var changed = setHeld(true);
             if (json) json(changed.getSnapshot());
             else advise("snapshot %s is held until 'cairn snapshot release %s DIR'", name, name);
+            int guardDays = json ? 0 : guardDays(mount());
+            if (guardDays > 0) print("the guard will make that release wait for %s", GuardText.days(guardDays));
             if (changed.getSlotIgnoresHolds()) {
                 progress().warn(SLOT_IGNORES_HOLDS + ": upgrade that node, and repeat this command");
             }

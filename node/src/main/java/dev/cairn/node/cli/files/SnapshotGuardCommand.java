@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.files;
 
+import dev.cairn.block.Formats;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.DryRun;
 import dev.cairn.node.cli.VolumeCommand;
@@ -100,7 +101,12 @@ final class SnapshotGuardCommand extends VolumeCommand.AtPath {
             SnapshotScheduleCommand.deletions(all, all.getSchedule(), days).forEach(this::say);
         }
         if (days > all.getGuard().getDays()) {
-            sayCost(days, statVolume(mount).getSpace().getData());
+            var volume = statVolume(mount);
+            sayCost(days, volume.getSpace().getData());
+            if (volume.getFormat() < Formats.V6) {
+                say(("In format %d, a restore needs room for a second copy. 'cairn upgrade --format 6 DIR' ends that, but only while "
+                        + "all machines run, so do not wait for an attack.").formatted(volume.getFormat()));
+            }
         } else if (trial.getDeferredCount() > 0 && dryRun.wanted) {
             say(GuardText.waits(trial.getDeferredList()));
         }

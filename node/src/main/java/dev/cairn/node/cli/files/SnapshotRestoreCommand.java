@@ -332,8 +332,10 @@ final class SnapshotRestoreCommand extends VolumeCommand.Printing implements Res
         openBytes = lacksSpace ? plan.openBytes() : 0;
         spareBytes = freeBytes - (result.getCopiedBytes() - plan.donatedBytes() - plan.openBytes());
         if (lacksSpace) {
-            return Optional.of("the restore needs %s, and %s is free; make room, or restore a part"
-                    .formatted(Bytes.human(result.getCopiedBytes() - plan.donatedBytes()), Bytes.human(freeBytes)));
+            var underGuard = guardDays(path.snapshots()) == 0 ? ""
+                    : ". Guarded snapshots keep their space, so give up a reserve with 'cairn copies --reserve 0 DIR', or add a disk";
+            return Optional.of("the restore needs %s, and %s is free; make room, or restore a part%s"
+                    .formatted(Bytes.human(result.getCopiedBytes() - plan.donatedBytes()), Bytes.human(freeBytes), underGuard));
         }
         volumeLacksRoomForBoth = plan.removesFirst();
         var dir = path.nearestReadableDirectory();

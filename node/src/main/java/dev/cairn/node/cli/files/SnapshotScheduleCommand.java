@@ -66,6 +66,11 @@ final class SnapshotScheduleCommand extends VolumeCommand.AtDir {
             // A script that reads JSON has its operator's log on standard error.
             deletions(all, wanted, all.getGuard().getDays()).forEach((json ? environment().err() : environment().out())::println);
         }
+        boolean loosens = (pauses && !before.getPaused())
+                || Stream.of(SnapshotPeriod.values()).anyMatch(period -> period.kept(counts) < period.kept(before));
+        if (dryRun.wanted && loosens && all.getGuard().getDays() > 0) {
+            progress().warn("the snapshots are guarded, so this would take effect only after " + GuardText.days(all.getGuard().getDays()));
+        }
         if (!dryRun.stops(this)) {
             // In this order, no snapshot expires by counts that were never meant to be in force.
             var deferred = new ArrayList<>(pauses ? set(Setting.PAUSE, 1) : List.of());

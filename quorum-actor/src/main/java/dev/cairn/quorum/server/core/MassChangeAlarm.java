@@ -6,7 +6,6 @@ import dev.cairn.proto.MassChange;
 import dev.cairn.proto.OldFileRule;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotsChanged;
-import dev.cairn.proto.StoredGuard;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.GuardRules;
 import dev.cairn.quorum.state.ServerState;
@@ -63,8 +62,12 @@ final class MassChangeAlarm {
         if (holdable.isEmpty()) {
             return Optional.empty();
         }
+        // Restored files are old at once, because an attack may return.
+        var rules = state.snapshots().rules();
+        int restoredNr = rules.firstSinceDismissal().map(SnapshotInfo::getNr).orElse(0);
         var ofYesterday = holdable.reversed().stream()
-                .filter(one -> guard.clockSeconds() - state.snapshots().rules().madeSeconds(one) >= GuardRules.DAY_SECONDS).findFirst();
+                .filter(one -> one.getNr() == restoredNr || guard.clockSeconds() - rules.madeSeconds(one) >= GuardRules.DAY_SECONDS)
+                .findFirst();
         return Optional.of(OldFileRule.newBuilder().setSeq(ofYesterday.orElse(holdable.getLast()).getSeq())
                 .setBeforeSeconds(Math.max(nowSeconds, guard.clockSeconds()) - OLD_AFTER.toSeconds())
                 .setSnapshotNr(holdable.getLast().getNr()).build());
@@ -134,7 +137,9 @@ final class MassChangeAlarm {
                 .filter(name -> state.snapshots().named(name).filter(RestoreHolds::isHeldByOperator).isPresent())
                 .map(name -> SnapshotGuard.about(GuardChange.Setting.RELEASE, name)).distinct().toList();
         tallies.forgetTripped();
-        guard.update(draft, StoredGuard.Builder::clearAlarms);
+        if (!alarms().isEmpty()) {
+            guard.update(draft, stored -> stored.clearAlarms().setDismissedAfterNr(state.snapshots().lastNr()));
+        }
         return guard.request(draft, releases, node, nowSeconds);
     }
 }

@@ -256,8 +256,9 @@ final class SnapshotDesk {
     }
 
     private boolean isDue(SnapshotPeriod period, long nowSeconds) {
+        var rules = state.snapshots().rules();
         return state.snapshots().kept(period) > 0 && (!state.snapshots().hasServed(period, nowSeconds)
-                || (period == SnapshotPeriod.DAILY && state.snapshots().rules().isDailyOverdue(guard.clockSeconds())));
+                || (period == SnapshotPeriod.DAILY && (rules.isDailyOverdue(guard.clockSeconds()) || rules.lacksSnapshotSinceDismissal())));
     }
 
     /// The guard needs its daily snapshot even if a clock has gone back, or somebody has taken the name. It then gets a later hour.

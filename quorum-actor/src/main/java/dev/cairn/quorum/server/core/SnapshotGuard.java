@@ -73,7 +73,7 @@ final class SnapshotGuard {
         unstoredNanos %= SECOND_NANOS;
         change.accept(guard);
         if (guard.getDays() == 0 && guard.getLooseningsCount() == 0) {
-            guard.clearClockSeconds().clearLastLooseningNr().clearBeganSeconds().clearBeganAfterNr();
+            guard.clearClockSeconds().clearLastLooseningNr().clearBeganSeconds().clearBeganAfterNr().clearDismissedAfterNr();
         }
         draft.emit(SnapshotTable.storing(schedule, guard.build()));
     }

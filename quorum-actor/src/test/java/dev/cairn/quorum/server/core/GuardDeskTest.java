@@ -196,6 +196,24 @@ class GuardDeskTest {
     }
 
     @Test
+    void an_attack_that_returns_after_the_restore_is_counted_and_gets_a_snapshot_of_the_restored_files() {
+        volume.schedule(24, 0, 0);
+        guard(7);
+        volume.run(Duration.ofDays(2));
+        volume.changeOldFiles(ANN, 1000, "/a");
+        volume.run(Duration.ofHours(3));
+        volume.order(ChangeGuard.newBuilder().setDismiss(true));
+        volume.tick(MINUTE);
+        volume.tick(MINUTE);
+        var restored = volume.state.snapshots().named("daily-2027-01-06T13").orElseThrow();
+        assertThat(volume.oldFileRule().getSeq()).isEqualTo(restored.getSeq());
+        volume.changeOldFiles(ANN, 1000, "/a");
+        assertThat(alarms()).singleElement().extracting(MassChange::getSnapshot).isEqualTo(restored.getName());
+        volume.run(Duration.ofHours(2));
+        assertThat(volume.oldFileRule().getSeq()).isEqualTo(restored.getSeq());
+    }
+
+    @Test
     void the_present_count_takes_back_a_lower_one() {
         volume.schedule(24, 0, 3);
         guard(1);

@@ -86,7 +86,7 @@ class GuardHistoryTest {
         private void act() {
             var names = volume.names();
             var name = names.isEmpty() ? "none" : names.get(random.nextInt(names.size()));
-            switch (random.nextInt(14)) {
+            switch (random.nextInt(15)) {
                 case 0, 1 -> ask("delete " + name, () -> volume.delete(name));
                 case 2 -> {
                     volume.setHeld(name, true);
@@ -114,8 +114,19 @@ class GuardHistoryTest {
                         volume.create("manual-" + created++, true);
                     }
                 }
+                case 13 -> raiseAndDismissAlarms();
                 default -> names.stream().filter(one -> one.startsWith("manual-"))
                         .forEach(one -> ask("delete " + one, () -> volume.delete(one)));
+            }
+        }
+
+        /// Each dismissal brings a daily snapshot.
+        private void raiseAndDismissAlarms() {
+            for (int count = random.nextInt(20) == 0 ? 300 : 1; count > 0; count--) {
+                volume.changeOldFiles(0, 1000, "/");
+                volume.order(ChangeGuard.newBuilder().setDismiss(true)).getDeferredList()
+                        .forEach(one -> askedSeconds.putIfAbsent("release " + one.getChange().getSnapshot(), volume.ranSeconds));
+                volume.tick(Duration.ofSeconds(1));
             }
         }
 
