@@ -1,7 +1,6 @@
 package dev.cairn.it;
 
 import static dev.cairn.it.TrialVolume.Kind.CLUSTER;
-import static dev.cairn.it.TrialVolume.Kind.OWN_DISKS;
 import static dev.cairn.it.TrialVolume.Kind.PAIR;
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -19,7 +18,7 @@ import org.junit.jupiter.api.Test;
 class AdviceCoverageTest {
     private static final Set<Kind> EVERY_KIND = AdviceTrials.EVERY_KIND;
     private static final Set<Kind> WITH_DISKS = AdviceTrials.WITH_DISKS;
-    private static final Set<Kind> ONE_MACHINE = Set.of(PAIR, OWN_DISKS);
+    private static final Set<Kind> ONE_MACHINE = AdviceTrials.ONE_MACHINE;
 
     private record Cases(Set<Kind> kinds, List<Name> conditions) {
         Stream<String> names() {
@@ -28,43 +27,34 @@ class AdviceCoverageTest {
     }
 
     private static final List<Cases> CANNOT_ARISE = List.of(
-            // These need several slots.
-            on(ONE_MACHINE, Name.SLOTS_MISSING, Name.SLOT_DOWN, Name.SLOTS_CUT, Name.SLOT_OUT, Name.SLOT_RECOVERING, Name.SLOT_BEHIND,
-                    Name.SLOT_REMOVED),
-            // A pair of plain `up` is two image files, and has one mount and one copy of the data.
-            on(Set.of(PAIR), Name.DISK_DECAYING, Name.SMART_UNREADABLE, Name.RAID_SIGNATURE, Name.SECRET_REFUSED, Name.NODE_SILENT,
-                    Name.HISTORY_CONFLICT, Name.JOURNAL_UNPROTECTED, Name.DEVICE_RECOVERED, Name.TOO_FEW_COPIES, Name.REBUILD_ROOM_LOW,
-                    Name.RESERVE_MISSING, Name.CONVERSION_STALLED, Name.DEVICE_OUT, Name.COPIES_UNREACHABLE));
+            // These need several slots. An only slot that has lost its journal refuses to start.
+            on(ONE_MACHINE, Name.SLOT_DOWN, Name.SLOTS_CUT, Name.SLOT_RECOVERING, Name.SLOT_REMOVED),
+            // A pair's journal is on its metadata device, and no slot votes on it.
+            on(Set.of(PAIR), Name.SLOTS_MISSING, Name.SLOT_OUT, Name.SLOT_BEHIND, Name.JOURNAL_UNPROTECTED),
+            // A pair of plain `up` has one node, so no other one evicts its mount, waits for it, or notices its version.
+            on(Set.of(PAIR), Name.SECRET_REFUSED, Name.NODE_SILENT, Name.CHANGES_LOST, Name.LOCKS_LOST, Name.GRACE_PERIOD,
+                    Name.GUARD_IGNORED),
+            // Its devices are two image files that never go out, and have one copy of the data. With another history they refuse to start.
+            on(Set.of(PAIR), Name.DISK_DECAYING, Name.SMART_UNREADABLE, Name.RAID_SIGNATURE, Name.HISTORY_CONFLICT, Name.DEVICE_RECOVERED,
+                    Name.REBUILD_ROOM_LOW, Name.RESERVE_MISSING, Name.CONVERSION_STALLED, Name.DEVICE_OUT, Name.COPIES_UNREACHABLE),
+            // A disk that fails goes out. The commit then waits for a disk, or its changes are lost.
+            on(WITH_DISKS, Name.COMMIT_FAILED));
 
     /// By the file, below it-tests/src/test, that has the trial. These need hosts, networks or devices of their own.
     private static final Map<String, Cases> TRIED_ELSEWHERE = Map.of(
             "java/dev/cairn/it/FullAndFailingTest.java", on(Set.of(PAIR), Name.MOUNT_FAILED, Name.COMMIT_FAILED),
             "java/dev/cairn/it/HistoriesTest.java", on(Set.of(CLUSTER), Name.HISTORY_CONFLICT),
             "java/dev/cairn/it/PartialCutTest.java", on(Set.of(CLUSTER), Name.SLOTS_CUT),
-            "resources/dev/cairn/it/sandboxes.sh", on(Set.of(PAIR), Name.DEAD_BINDS, Name.BARE_BINDS, Name.RESTRICTIONS_LOST));
+            "java/dev/cairn/it/SnapshotGuardTest.java", on(Set.of(CLUSTER), Name.GUARD_IGNORED));
 
     /// This list only shrinks.
     private static final List<Cases> UNTRIED = List.of(
-            // The advice has no step that ends them, only time does.
-            on(EVERY_KIND, Name.CHANGES_LOST, Name.LOCKS_LOST, Name.WRITE_BACK_FAILED, Name.COMMIT_SLOW, Name.GRACE_PERIOD,
-                    Name.MERGE_BEHIND, Name.DAMAGE_UNLISTED, Name.SERVER_RESTARTING),
-            on(WITH_DISKS, Name.DEVICE_RECOVERED),
-            on(Set.of(CLUSTER), Name.SLOT_RECOVERING, Name.SLOT_BEHIND),
-            // They need minutes of a fault, a huge volume, a store with Object Lock, or a pull of version 0.7.
-            on(EVERY_KIND, Name.CHECK_OVERDUE, Name.TASK_FAILED, Name.UNCHECKED_BLOCKS, Name.HEAP_LOW, Name.NUMBERS_LOW,
-                    Name.LOCKS_EXPIRING, Name.TIER_UNPROTECTED, Name.MIRROR_UNCOMPARED),
+            // They need millions of extents, or billions of snapshots. HeapLowTest and NumbersLowTest check their rules.
+            on(EVERY_KIND, Name.HEAP_LOW, Name.NUMBERS_LOW),
             // They need hosts with gateways. The tests of the shared address raise them, but do not check their end.
             on(EVERY_KIND, Name.ADDRESS_NO_HOLDER, Name.ADDRESS_NO_STANDBY, Name.GATEWAY_FAILING),
-            // They are tried on another kind.
-            on(WITH_DISKS, Name.MOUNT_FAILED, Name.COMMIT_FAILED, Name.DEAD_BINDS, Name.BARE_BINDS, Name.RESTRICTIONS_LOST),
-            on(ONE_MACHINE, Name.SERVER_UNREACHABLE, Name.STARTING),
-            on(Set.of(PAIR), Name.DEVICE_ERROR, Name.BAD_BLOCKS, Name.JOURNAL_SLOW),
-            on(Set.of(OWN_DISKS), Name.HISTORY_CONFLICT),
-            on(Set.of(CLUSTER), Name.METADATA_DAMAGED, Name.WAITING),
-            // Nobody has written their trials yet.
-            on(EVERY_KIND, Name.SERVER_TROUBLE, Name.REPAIR_STALLED, Name.DATA_UNREADABLE),
-            on(WITH_DISKS, Name.JOURNAL_UNPROTECTED),
-            on(Set.of(CLUSTER), Name.SLOT_REMOVED));
+            // They need a second bad sector under a repair of the metadata, or reads that hang for ten minutes.
+            on(Set.of(PAIR), Name.DATA_UNREADABLE, Name.UNCHECKED_BLOCKS));
 
     private static Cases on(Set<Kind> kinds, Name... conditions) {
         return new Cases(kinds, List.of(conditions));

@@ -8,8 +8,9 @@ import dev.cairn.it.TrialVolume.Kind;
 import dev.cairn.node.status.Condition.Name;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Stream;
 
-/// The trials that [ConditionAdviceTest] runs, in this order, on one volume of each kind.
+/// The trials that [ConditionAdviceTest] runs. Each list runs in its order, on a new volume of each kind.
 ///
 /// A trial raises its conditions, follows their advice as `status` prints it, and sees them end. It leaves the volume mounted, with
 /// all machines running and with room for the next trial.
@@ -22,39 +23,75 @@ final class AdviceTrials {
 
     static final Set<Kind> EVERY_KIND = Set.of(PAIR, OWN_DISKS, CLUSTER);
     static final Set<Kind> WITH_DISKS = Set.of(OWN_DISKS, CLUSTER);
+    static final Set<Kind> ONE_MACHINE = Set.of(PAIR, OWN_DISKS);
 
-    static final List<Trial> ALL = List.of(
+    static final List<Trial> OF_FILES = List.of(
             trial(EVERY_KIND, SpaceTrials::softQuota, Name.LIMIT_EXCEEDED),
             trial(EVERY_KIND, ArchiveTrials::interruptedRestore, Name.RESTORE_INTERRUPTED),
+            trial(EVERY_KIND, ArchiveTrials::lateTier, Name.TIER_BEHIND, Name.VERIFY_OVERDUE, Name.TIER_POINT_OVERDUE,
+                    Name.TIER_UNPROTECTED, Name.HISTORY_EXPIRY),
+            trial(EVERY_KIND, ArchiveTrials::unlockedHistory, Name.LOCKS_EXPIRING),
+            trial(EVERY_KIND, ArchiveTrials::brokenTier, Name.NO_AGENT, Name.COPY_DAMAGED, Name.TIER_TROUBLE, Name.TIER_MISSING),
+            trial(EVERY_KIND, ArchiveTrials::mirror, Name.MIRROR_BEHIND, Name.MIRROR_UNCOMPARED, Name.MIRROR_BROKEN),
+            trial(EVERY_KIND, TimeTrials::manyCommits, Name.MERGE_BEHIND),
+            trial(EVERY_KIND, SpaceTrials::fullData, Name.NEARLY_FULL, Name.DATA_LOW),
+            trial(EVERY_KIND, SpaceTrials::fullMetadata, Name.METADATA_LOW, Name.SNAPSHOT_MISSED),
+            trial(WITH_DISKS, SpaceTrials::noRoomToRebuild, Name.REBUILD_ROOM_LOW, Name.RESERVE_MISSING),
+            // A pair ends with this one, because it becomes a volume with disks.
+            trial(EVERY_KIND, SpaceTrials::moreRoom, Name.NEARLY_FULL),
+            trial(WITH_DISKS, SpaceTrials::noRoomToConvert, Name.CONVERSION_STALLED));
+
+    static final List<Trial> OF_NODES = List.of(
             trial(EVERY_KIND, NodeTrials::failingMail, Name.NOTIFY_FAILED),
             trial(EVERY_KIND, NodeTrials::hiddenFiles, Name.FILES_HIDDEN),
             trial(EVERY_KIND, NodeTrials::fullStateDisk, Name.STATE_DISK_FULL),
             trial(Set.of(CLUSTER), NodeTrials::fullJournalDisk, Name.SLOT_OUT),
-            trial(EVERY_KIND, ArchiveTrials::lateTier, Name.TIER_BEHIND, Name.VERIFY_OVERDUE, Name.TIER_POINT_OVERDUE, Name.HISTORY_EXPIRY),
-            trial(EVERY_KIND, ArchiveTrials::brokenTier, Name.NO_AGENT, Name.COPY_DAMAGED, Name.TIER_TROUBLE, Name.TIER_MISSING),
-            trial(EVERY_KIND, ArchiveTrials::mirror, Name.MIRROR_BEHIND, Name.MIRROR_BROKEN),
-            trial(Set.of(PAIR, OWN_DISKS), DiskTrials::hangingDisks, Name.DEVICE_STALLED, Name.WAITING),
-            trial(Set.of(CLUSTER), DiskTrials::hangingDisks, Name.DEVICE_STALLED),
-            trial(EVERY_KIND, DiskTrials::rottenFile, Name.DATA_DAMAGED),
-            trial(WITH_DISKS, DiskTrials::slowJournal, Name.JOURNAL_SLOW),
-            trial(EVERY_KIND, SpaceTrials::fullData, Name.NEARLY_FULL, Name.DATA_LOW),
-            trial(EVERY_KIND, SpaceTrials::fullMetadata, Name.METADATA_LOW, Name.SNAPSHOT_MISSED),
+            trial(WITH_DISKS, NodeTrials::hangingJournal, Name.SLOT_BEHIND),
             trial(EVERY_KIND, NodeTrials::unsafeGateway, Name.GATEWAY_UNSAFE),
             trial(EVERY_KIND, NodeTrials::unmounted, Name.MOUNT_ENDED, Name.NOT_MOUNTED),
-            trial(WITH_DISKS, DiskTrials::smart, Name.DISK_DECAYING, Name.SMART_UNREADABLE, Name.RAID_SIGNATURE),
+            trial(ONE_MACHINE, NodeTrials::slowStart, Name.STARTING),
+            trial(EVERY_KIND, NodeTrials::binds, Name.DEAD_BINDS, Name.BARE_BINDS, Name.RESTRICTIONS_LOST),
             trial(EVERY_KIND, NodeTrials::crashes, Name.NOT_RUNNING, Name.NOT_ANSWERING, Name.NODE_CRASHED, Name.CRASH_LOOP),
+            trial(WITH_DISKS, NodeTrials::restartingClient, Name.GRACE_PERIOD),
+            trial(WITH_DISKS, NodeTrials::clonedClient, Name.MOUNT_FAILED),
             trial(WITH_DISKS, NodeTrials::client, Name.SECRET_REFUSED, Name.NODE_SILENT),
             trial(Set.of(CLUSTER), NodeTrials::deadMachines, Name.SLOT_DOWN, Name.SLOTS_MISSING, Name.SERVER_UNREACHABLE, Name.STARTING),
+            trial(Set.of(CLUSTER), NodeTrials::lostJournal, Name.SLOT_RECOVERING),
+            trial(Set.of(CLUSTER), NodeTrials::removedSlot, Name.SLOT_REMOVED),
+            trial(Set.of(OWN_DISKS), NodeTrials::foreignHistory, Name.HISTORY_CONFLICT));
+
+    static final List<Trial> OF_DISKS = List.of(
+            trial(EVERY_KIND, DiskTrials::hangingDisks, Name.DEVICE_STALLED, Name.WAITING),
+            trial(EVERY_KIND, DiskTrials::rottenFile, Name.DATA_DAMAGED),
+            trial(EVERY_KIND, DiskTrials::slowJournal, Name.JOURNAL_SLOW),
+            trial(WITH_DISKS, DiskTrials::smart, Name.DISK_DECAYING, Name.SMART_UNREADABLE, Name.RAID_SIGNATURE),
             trial(WITH_DISKS, DiskTrials::absentDisk, Name.COPIES_UNREACHABLE),
             trial(WITH_DISKS, DiskTrials::deadDisk, Name.DEVICE_ERROR, Name.DEVICE_OUT, Name.TOO_FEW_COPIES),
-            trial(WITH_DISKS, SpaceTrials::noRoomToRebuild, Name.REBUILD_ROOM_LOW, Name.RESERVE_MISSING),
-            trial(Set.of(PAIR, OWN_DISKS), DiskTrials::rottenMetadata, Name.METADATA_DAMAGED),
-            // The nodes' clock is ahead from here on.
-            trial(WITH_DISKS, DiskTrials::rottenCopy, Name.BAD_BLOCKS),
+            trial(WITH_DISKS, DiskTrials::fullNewDisk, Name.REPAIR_STALLED),
+            trial(EVERY_KIND, DiskTrials::rottenMetadata, Name.METADATA_DAMAGED),
+            trial(Set.of(PAIR), DiskTrials::refusedRepair, Name.TOO_FEW_COPIES, Name.REPAIR_STALLED),
+            trial(WITH_DISKS, DiskTrials::unreadableSector, Name.DATA_UNREADABLE));
+
+    /// These move the nodes' clocks.
+    static final List<Trial> OF_TIME = List.of(
+            trial(EVERY_KIND, TimeTrials::inheritedDamage, Name.DAMAGE_UNLISTED),
+            trial(EVERY_KIND, TimeTrials::stuckTask, Name.TASK_FAILED, Name.CHECK_OVERDUE),
+            trial(EVERY_KIND, TimeTrials::slowCommits, Name.COMMIT_SLOW),
+            trial(Set.of(PAIR), TimeTrials::failingServer, Name.SERVER_TROUBLE, Name.SERVER_UNREACHABLE, Name.SERVER_RESTARTING,
+                    Name.DEVICE_ERROR),
+            trial(WITH_DISKS, TimeTrials::failingServer, Name.SERVER_TROUBLE, Name.SERVER_UNREACHABLE, Name.SERVER_RESTARTING,
+                    Name.SLOT_OUT, Name.SLOTS_MISSING),
+            trial(WITH_DISKS, TimeTrials::refusingDisks, Name.JOURNAL_UNPROTECTED, Name.DEVICE_RECOVERED),
+            trial(WITH_DISKS, TimeTrials::stalledCheck, Name.UNCHECKED_BLOCKS),
+            trial(WITH_DISKS, TimeTrials::evictedClient, Name.CHANGES_LOST, Name.LOCKS_LOST),
+            trial(EVERY_KIND, TimeTrials::lostMapping, Name.WRITE_BACK_FAILED),
+            trial(EVERY_KIND, DiskTrials::rottenCopy, Name.BAD_BLOCKS),
             trial(EVERY_KIND, DiskTrials::lateScrub, Name.SCRUB_OVERDUE),
-            // A pair ends with this one, because it becomes a volume with disks.
-            trial(EVERY_KIND, SpaceTrials::moreRoom, Name.NEARLY_FULL),
-            trial(WITH_DISKS, SpaceTrials::noRoomToConvert, Name.CONVERSION_STALLED));
+            // The guard stays on from here.
+            trial(EVERY_KIND, ArchiveTrials::massChange, Name.MASS_CHANGE, Name.GUARD_LOOSENING),
+            trial(Set.of(OWN_DISKS), ArchiveTrials::olderServer, Name.GUARD_IGNORED));
+
+    static final List<Trial> ALL = Stream.of(OF_FILES, OF_NODES, OF_DISKS, OF_TIME).flatMap(List::stream).toList();
 
     private AdviceTrials() {}
 

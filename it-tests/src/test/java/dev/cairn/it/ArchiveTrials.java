@@ -7,6 +7,7 @@ import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.PointState;
 import dev.cairn.proto.RestoreHold;
 import dev.cairn.proto.RestoreHoldChange;
@@ -18,6 +19,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.UnaryOperator;
@@ -72,12 +74,44 @@ final class ArchiveTrials {
         volume.follow(volume.await(Name.TIER_POINT_OVERDUE), "tier run");
         volume.awaitEnd(Name.TIER_POINT_OVERDUE);
 
+        volume.shell("dd if=/dev/urandom of=busy bs=1M count=8");
+        var writer = volume.spawn("exec 3<>a/busy; while printf x >&3; do :; done");
+        try {
+            Scratch.eventually(() -> {
+                volume.attempt("tier run --once late DIR");
+                assertThat(volume.has(Name.TIER_UNPROTECTED)).isTrue();
+            });
+            volume.follow(volume.await(Name.TIER_UNPROTECTED), "tier run");
+            volume.awaitEnd(Name.TIER_UNPROTECTED);
+        } finally {
+            writer.destroyForcibly().onExit().join();
+        }
+        volume.shell("rm busy");
+
         policy(volume, "late", "history.keep = 20 days");
         volume.run("tier run --once late DIR");
         volume.follow(volume.await(Name.HISTORY_EXPIRY), "tier confirm");
         volume.awaitEnd(Name.HISTORY_EXPIRY);
         volume.run("tier remove late DIR");
         volume.shell("rm late");
+    }
+
+    static void unlockedHistory(TrialVolume volume) throws IOException {
+        var credentials = Files.writeString(volume.dir.resolve("credentials"),
+                "[default]\naws_access_key_id = test\naws_secret_access_key = test\n");
+        try (var store = new VersionedS3()) {
+            volume.run("tier add locked s3://archive/v --endpoint %s --credentials %s DIR".formatted(store.endpoint(), credentials));
+            policy(volume, "locked", "copy.after = 0, copy.warn-after = 1 second, history.lock = compliance");
+            volume.shell("echo text >deed; sync deed");
+            store.refusesLocks = true;
+            assertThat(volume.attempt("tier run --once locked DIR").code()).isOne();
+            var advice = volume.await(Name.LOCKS_EXPIRING);
+            store.refusesLocks = false;
+            volume.follow(advice, "tier run");
+            volume.awaitEnd(Name.LOCKS_EXPIRING);
+            volume.run("tier remove locked DIR");
+        }
+        volume.shell("rm deed");
     }
 
     static void brokenTier(TrialVolume volume) throws IOException {
@@ -127,6 +161,16 @@ final class ArchiveTrials {
             volume.main.cairn("mirror", "pull", "--name", "far", "--warn-after", "1h", "-e", ssh, "far:" + far.source, copy).orFail();
             volume.awaitEnd(Name.MIRROR_BEHIND);
 
+            // Version 0.7 leaves a record without this mark.
+            var saved = volume.shell("getfattr -e hex -n cairn.hide.mirror.far .").replaceFirst("(?s).*=0x(\\w+).*", "$1");
+            var record = MirrorRecord.parseFrom(HexFormat.of().parseHex(saved)).toBuilder();
+            record.getHeldBuilder().clearCompared();
+            volume.shell("setfattr -n cairn.hide.mirror.far -v 0x%s .; sync ."
+                    .formatted(HexFormat.of().formatHex(record.build().toByteArray())));
+            volume.await(Name.MIRROR_UNCOMPARED);
+            volume.main.cairn("mirror", "pull", "--name", "far", "-e", ssh, "far:" + far.source, copy).orFail();
+            volume.awaitEnd(Name.MIRROR_UNCOMPARED);
+
             volume.shell("rm -r copy; sync .");
             volume.await(Name.MIRROR_BROKEN);
             var status = volume.attempt("mirror status DIR");
@@ -134,5 +178,41 @@ final class ArchiveTrials {
             volume.awaitEnd(Name.MIRROR_BROKEN);
             volume.shell("ls .snapshots").lines().forEach(name -> volume.run("snapshot delete " + name + " DIR"));
         }
+    }
+
+    static void massChange(TrialVolume volume) {
+        volume.shell("mkdir old; for nr in {1..1000}; do echo text >old/$nr; done; touch -d 2015-01-01 old/*; sync old");
+        volume.run("snapshot alarm --limit 5 DIR");
+        volume.run("snapshot guard 1d DIR");
+        // The mount learns with a delay which files are old.
+        Scratch.eventually(() -> {
+            volume.shell("ls .snapshots | grep daily-; cd old; rm $(ls | head -n 5)");
+            assertThat(volume.has(Name.MASS_CHANGE)).isTrue();
+        });
+        var advice = volume.await(Name.MASS_CHANGE);
+        volume.follow(advice, "snapshot restore");
+        assertThat(volume.shell("cat old/*").lines()).hasSize(1000);
+        volume.follow(advice, "snapshot alarm --dismiss");
+        volume.awaitEnd(Name.MASS_CHANGE);
+
+        volume.run("snapshot guard off DIR");
+        volume.follow(volume.await(Name.GUARD_LOOSENING), "snapshot guard --cancel");
+        volume.awaitEnd(Name.GUARD_LOOSENING);
+    }
+
+    /// The only machine goes back to version 0.9, which a newer client notices.
+    static void olderServer(TrialVolume volume) throws IOException {
+        volume.run("snapshot guard 1d DIR");
+        volume.run("down DIR");
+        var release = Release.V0_9.launcher().getParent();
+        volume.shell("cd ..; mkdir installed; cp %s/{cairn,cairn-node.jar} installed".formatted(release));
+        TestVolume.run(Duration.ofMinutes(2), TestVolume.asUser(volume.clock.environment()), "env", "-u", "CAIRN_JAR",
+                volume.dir + "/installed/cairn", "up", "--state", volume.main.state.dir().toString(), volume.main.mount.toString())
+                .orFail();
+        var client = volume.client("newer");
+        assertThat(volume.await(client, Name.GUARD_IGNORED)).contains("cairn restart");
+        volume.shell("cp --remove-destination %s %s ../installed".formatted(TestVolume.launcher(), NodeTrials.JAR));
+        volume.run("restart DIR");
+        volume.awaitEnd(client, Name.GUARD_IGNORED);
     }
 }

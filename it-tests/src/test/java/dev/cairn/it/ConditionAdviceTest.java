@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import dev.cairn.it.TrialVolume.Kind;
 import dev.cairn.linux.Libc;
 import java.time.Duration;
+import java.util.List;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -15,26 +16,71 @@ import org.junit.jupiter.api.Test;
 @Tag("split")
 class ConditionAdviceTest {
     @Test
-    void on_a_pair() throws Exception {
-        run(Kind.PAIR);
+    void files_on_a_pair() throws Exception {
+        run(AdviceTrials.OF_FILES, Kind.PAIR);
     }
 
     @Test
-    void on_own_disks() throws Exception {
-        run(Kind.OWN_DISKS);
+    void files_on_own_disks() throws Exception {
+        run(AdviceTrials.OF_FILES, Kind.OWN_DISKS);
     }
 
     @Test
-    void on_a_cluster() throws Exception {
-        run(Kind.CLUSTER);
+    void files_on_a_cluster() throws Exception {
+        run(AdviceTrials.OF_FILES, Kind.CLUSTER);
     }
 
-    private static void run(Kind kind) throws Exception {
+    @Test
+    void nodes_on_a_pair() throws Exception {
+        run(AdviceTrials.OF_NODES, Kind.PAIR);
+    }
+
+    @Test
+    void nodes_on_own_disks() throws Exception {
+        run(AdviceTrials.OF_NODES, Kind.OWN_DISKS);
+    }
+
+    @Test
+    void nodes_on_a_cluster() throws Exception {
+        run(AdviceTrials.OF_NODES, Kind.CLUSTER);
+    }
+
+    @Test
+    void disks_on_a_pair() throws Exception {
+        run(AdviceTrials.OF_DISKS, Kind.PAIR);
+    }
+
+    @Test
+    void disks_on_own_disks() throws Exception {
+        run(AdviceTrials.OF_DISKS, Kind.OWN_DISKS);
+    }
+
+    @Test
+    void disks_on_a_cluster() throws Exception {
+        run(AdviceTrials.OF_DISKS, Kind.CLUSTER);
+    }
+
+    @Test
+    void time_on_a_pair() throws Exception {
+        run(AdviceTrials.OF_TIME, Kind.PAIR);
+    }
+
+    @Test
+    void time_on_own_disks() throws Exception {
+        run(AdviceTrials.OF_TIME, Kind.OWN_DISKS);
+    }
+
+    @Test
+    void time_on_a_cluster() throws Exception {
+        run(AdviceTrials.OF_TIME, Kind.CLUSTER);
+    }
+
+    private static void run(List<AdviceTrials.Trial> trials, Kind kind) throws Exception {
         assumeTrue(Libc.effectiveUid() == 0, "needs root");
         var chosen = Pattern.compile(System.getProperty("cairn.conditions", "")).asPredicate();
         try (var volume = new TrialVolume(kind)) {
             volume.start();
-            for (var trial : AdviceTrials.ALL) {
+            for (var trial : trials) {
                 if (trial.kinds().contains(kind) && trial.conditions().stream().anyMatch(name -> chosen.test(name.text()))) {
                     long beganNanos = System.nanoTime();
                     volume.ended.clear();

@@ -28,13 +28,13 @@ class ContainedDamageTest {
 
     /// Flips a bit in these kinds of blocks of every run, live or not. Of the items, only the first block of a run is hit.
     private static void flip(TestVolume volume, Set<Integer> kinds) throws IOException {
-        flip(volume.state.resolve("meta.img"), kinds, 0);
+        flip(volume.state.resolve("meta.img"), kinds, 0, Long.MAX_VALUE);
     }
 
-    static void flip(Path image, Set<Integer> kinds, int itemsOrdinal) throws IOException {
+    static void flip(Path image, Set<Integer> kinds, int itemsOrdinal, long endByte) throws IOException {
         try (var file = new RandomAccessFile(image.toFile(), "rw")) {
             var start = ByteBuffer.allocate(128).order(ByteOrder.LITTLE_ENDIAN);
-            for (long at = 0; at < file.length(); at += MetadataBlock.BYTES) {
+            for (long at = 0; at < Math.min(endByte, file.length()); at += MetadataBlock.BYTES) {
                 file.seek(at);
                 file.readFully(start.array());
                 int kind = start.get(KIND_AT);

@@ -1,5 +1,6 @@
 package dev.cairn.it;
 
+import static dev.cairn.it.TrialVolume.meanwhile;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.it.TrialVolume.Kind;
@@ -13,8 +14,8 @@ import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 
 /// The [AdviceTrials] of disks that hang, rot or die.
 final class DiskTrials {
@@ -24,22 +25,13 @@ final class DiskTrials {
 
     /// The advice is to get the disk going again.
     static void hangingDisks(TrialVolume volume) {
-        TestVolume.shell("fsfreeze -f " + volume.disks).orFail();
-        var write = CompletableFuture.supplyAsync(() -> volume.shell("dd if=/dev/urandom of=slow bs=1M count=4 conv=fsync; rm slow"));
-        try {
+        volume.whileFrozen(volume.disks, () -> {
+            var write = meanwhile(() -> volume.shell("dd if=/dev/urandom of=slow bs=1M count=4 conv=fsync; rm slow"));
             volume.await(Name.DEVICE_STALLED);
-            // A cluster goes on without the disk.
-            if (volume.kind != Kind.CLUSTER) {
-                volume.await(Name.WAITING);
-            }
-        } finally {
-            TestVolume.shell("fsfreeze -u " + volume.disks).orFail();
-        }
-        write.join();
-        volume.awaitEnd(Name.DEVICE_STALLED);
-        if (volume.kind != Kind.CLUSTER) {
-            volume.awaitEnd(Name.WAITING);
-        }
+            volume.await(Name.WAITING);
+            return write;
+        }).join();
+        volume.awaitEnd(Name.DEVICE_STALLED, Name.WAITING);
     }
 
     /// Writes a file, and changes a byte in so many of its copies.
@@ -72,7 +64,13 @@ final class DiskTrials {
 
     /// The warning stays for a day after the last bad block.
     static void rottenCopy(TrialVolume volume) throws IOException {
-        rot(volume, "photo", 1);
+        if (volume.kind == Kind.PAIR) {
+            // Only its metadata has two replicas, one in each half of the device.
+            rotMetadata(volume, Files.size(volume.disks.resolve("meta.img")) / 2);
+            volume.main.up().orFail();
+        } else {
+            rot(volume, "photo", 1);
+        }
         volume.run("scrub start --wait DIR");
         volume.follow(volume.await(Name.BAD_BLOCKS), "scrub start");
         Scratch.eventually(() -> assertThat(volume.run("scrub status DIR")).contains("finished"));
@@ -80,27 +78,41 @@ final class DiskTrials {
         volume.awaitEnd(Name.BAD_BLOCKS);
     }
 
-    /// Flips a bit in the second block of items of every run. Only the run with the new files is that long.
-    static void rottenMetadata(TrialVolume volume) throws IOException {
-        volume.shell("mkdir many; touch many/{1..3000}; sync many");
-        volume.run("down DIR");
+    /// Stops the volume, and flips a bit in the second block of items of every run. Only the run with the new files is that long.
+    private static void rotMetadata(TrialVolume volume, long endByte) throws IOException {
+        volume.shell("mkdir -p many; touch many/{1..3000}; sync many");
+        volume.stopAll();
         for (var image : volume.kind == Kind.PAIR ? List.of(volume.disks.resolve("meta.img")) : volume.images) {
-            ContainedDamageTest.flip(image, Set.of(ContainedDamageTest.ITEMS), 1);
+            ContainedDamageTest.flip(image, Set.of(ContainedDamageTest.ITEMS), 1, endByte);
         }
-        volume.main.up().orFail();
+    }
+
+    static void rottenMetadata(TrialVolume volume) throws IOException {
+        rotMetadata(volume, Long.MAX_VALUE);
+        volume.startAll();
         volume.shell("ls -l many >/dev/null 2>&1 || true");
         volume.attempt("scrub start --restart --wait DIR");
         var advice = volume.await(Name.METADATA_DAMAGED);
-        volume.follow(advice, "down");
-        volume.follow(advice.replace("--repair", "--repair --yes"), "check --repair");
+        volume.stopAll();
+        var served = volume.others.stream().map(StoppedClusterTest::serve).toList();
+        try {
+            volume.follow(advice.replace("--repair", "--repair --yes"), "check --repair");
+        } finally {
+            for (var command : served) {
+                command.close();
+            }
+        }
         volume.follow(advice, "up");
+        volume.others.forEach(other -> other.join(volume.main.invite()).orFail());
         volume.shell("rm -r many");
         volume.awaitEnd(Name.METADATA_DAMAGED);
     }
 
+    /// A pair has its journal on the metadata device.
     static void slowJournal(TrialVolume volume) {
         Scratch.eventually(() -> {
-            volume.shell("fsfreeze -f ../a.home; (sleep 1.5; fsfreeze -u ../a.home) & touch flushed; sync flushed; wait");
+            volume.shell("fsfreeze -f %s; (sleep 1.5; fsfreeze -u %1$s) & touch flushed; sync flushed; wait"
+                    .formatted(volume.kind == Kind.PAIR ? volume.disks : volume.main.home));
             assertThat(volume.has(Name.JOURNAL_SLOW)).isTrue();
         });
         volume.await(Name.JOURNAL_SLOW);
@@ -185,5 +197,59 @@ final class DiskTrials {
         volume.images.removeFirst();
         volume.loop = null;
         volume.shell("rm written");
+    }
+
+    /// One replica of a pair's metadata is bad, and the device refuses every block of metadata. It still takes the journal.
+    static void refusedRepair(TrialVolume volume) throws IOException {
+        var image = volume.disks.resolve("meta.img");
+        rotMetadata(volume, Files.size(image) / 2);
+        var flaw = Files.writeString(volume.dir.resolve("flaw"), "write CMB1");
+        var disk = VolatileDisk.serve(volume.cluster.scratch, image, "flawed", Map.of("DISK_FLAW", flaw.toString()));
+        volume.shell("mount --bind %s %s".formatted(disk, volume.main.state.metaImage()));
+        volume.main.up().orFail();
+        volume.run("scrub start --restart DIR");
+        volume.await(Name.TOO_FEW_COPIES);
+        volume.await(Name.REPAIR_STALLED);
+        Files.delete(flaw);
+        volume.awaitEnd(Name.TOO_FEW_COPIES, Name.REPAIR_STALLED);
+    }
+
+    /// The new disk is an image on a file system that is too small for it.
+    static void fullNewDisk(TrialVolume volume) throws IOException {
+        var small = volume.cluster.scratch.tmpfs("small", 24);
+        var disk = volume.cluster.scratch.file("small/disk", TrialVolume.DISK_BYTES);
+        volume.shell("dd if=/dev/urandom of=written bs=1M count=120 conv=fsync");
+        var old = volume.images.removeLast();
+        var replaced = meanwhile(() -> volume.attempt("device replace %s %s DIR".formatted(volume.deviceNr(old), disk)));
+        volume.await(Name.REPAIR_STALLED);
+        volume.shell("mount -o remount,size=300M " + small);
+        volume.awaitEnd(Name.REPAIR_STALLED);
+        System.out.println(replaced.join());
+        Scratch.eventually(() -> assertThat(volume.attempt("device list DIR").out()).doesNotContain(old.toString()));
+        volume.images.add(disk);
+        volume.shell("rm written");
+    }
+
+    /// A disk with the only copy of a file has a bad sector there, and is to be removed.
+    static void unreadableSector(TrialVolume volume) throws IOException {
+        var flaw = volume.dir.resolve("flaw");
+        var image = volume.newDisk();
+        var disk = VolatileDisk.serve(volume.cluster.scratch, image, "flawed", Map.of("DISK_FLAW", flaw.toString()));
+        volume.run("copies --data 1 DIR");
+        volume.run("device add %s DIR".formatted(disk));
+        Scratch.eventually(() -> {
+            volume.shell("mkdir -p films; film=$(mktemp -p films); printf '%99999s' FLAWED >$film; fallocate -l 20M $film; sync $film");
+            assertThat(TestVolume.shell("grep -qF FLAWED " + image).code()).isZero();
+        });
+        Files.writeString(flaw, "read FLAWED");
+        var nr = volume.deviceNr(disk);
+        var removal = meanwhile(() -> volume.attempt("device remove %s DIR".formatted(nr)));
+        var advice = volume.await(Name.DATA_UNREADABLE);
+        Scratch.eventually(() -> assertThat(volume.attempt("scrub status DIR").out()).contains("films/"));
+        volume.shell("rm -r films; sync .");
+        volume.images.removeLast();
+        volume.follow(advice, "device replace", "NR", nr, "PATH", volume.newDisk());
+        volume.awaitEnd(Name.DATA_UNREADABLE);
+        System.out.println(removal.join());
     }
 }

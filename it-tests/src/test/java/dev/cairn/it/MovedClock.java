@@ -22,9 +22,9 @@ public final class MovedClock implements InstantSource {
     public MovedClock(Scratch scratch, Path store) throws IOException {
         var library = scratch.dir.resolve("moved-clock.so");
         TestVolume.program(Duration.ofMinutes(2), "gcc", "moved-clock.c", "-shared", "-fPIC", "-o", library, "-ldl").orFail();
-        var file = scratch.file("moved-clock", Long.BYTES);
+        var file = scratch.file("moved-clock", 2 * Long.BYTES);
         try (var channel = FileChannel.open(file, READ, WRITE)) {
-            aheadSeconds = channel.map(FileChannel.MapMode.READ_WRITE, 0, Long.BYTES, Arena.ofAuto());
+            aheadSeconds = channel.map(FileChannel.MapMode.READ_WRITE, 0, 2 * Long.BYTES, Arena.ofAuto());
         }
         environment = Map.of("LD_PRELOAD", library.toString(), "MOVED_CLOCK", file.toString(), "MOVED_CLOCK_STORE", store + "/");
     }
@@ -35,6 +35,12 @@ public final class MovedClock implements InstantSource {
 
     public void advance(Duration time) {
         aheadSeconds.set(ValueLayout.JAVA_LONG, 0, aheadSeconds.get(ValueLayout.JAVA_LONG, 0) + time.toSeconds());
+    }
+
+    /// Also moves the monotonic clock, as if all processes had been stopped for that time. Leases and timeouts end.
+    void skip(Duration time) {
+        advance(time);
+        aheadSeconds.setAtIndex(ValueLayout.JAVA_LONG, 1, aheadSeconds.getAtIndex(ValueLayout.JAVA_LONG, 1) + time.toSeconds());
     }
 
     @Override

@@ -7,8 +7,10 @@ import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.Libc;
 import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.ChangeGuard;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.ForgetNames;
+import dev.cairn.proto.GuardChange;
 import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.SetLimits;
 import dev.cairn.proto.SetRetention;
@@ -112,11 +114,28 @@ class ProtectionEventsTest {
         ask(ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName("audit").setForce(true)));
         ask(ChangeSnapshots.newBuilder().setHold(SnapshotHoldChange.newBuilder().setName("held")));
         ask(ChangeSnapshots.newBuilder().setSchedule(SnapshotSchedule.newBuilder().setDaily(2)));
+        ask(ChangeSnapshots.newBuilder().setHold(SnapshotHoldChange.newBuilder().setName("held")));
+        var pause = ChangeGuard.newBuilder().setSet(GuardChange.newBuilder().setSetting(GuardChange.Setting.PAUSE).setValue(1));
+        for (boolean isDryRun : List.of(true, false, false)) {
+            ask(ChangeSnapshots.newBuilder().setGuard(pause.setDryRun(isDryRun)));
+        }
         ask(".", AdminRequest.newBuilder().setForgetNames(ForgetNames.getDefaultInstance()));
         shell("chmod 500 .snapshots; chmod 550 .snapshots");
-        awaitEvents("deleted the retained snapshot audit", "released the snapshot held", "lowered the schedule from 0/9/0 to 0/2/0",
-                "dropped the record of deletions", "gave .snapshots the mode 550");
-        assertThat(events()).containsOnlyOnce("lowered the schedule").doesNotContain("mode 500");
+        awaitEvents("deleted the retained snapshot audit", "released the snapshot held\n", "lowered the schedule from 0/9/0 to 0/2/0",
+                "paused the schedule of snapshots\n", "dropped the record of deletions", "gave .snapshots the mode 550");
+        assertThat(events()).containsOnlyOnce("lowered the schedule").containsOnlyOnce("released the snapshot")
+                .containsOnlyOnce("paused the schedule").doesNotContain("mode 500");
+
+        // The guard stays on, which no other test here minds.
+        Stream.of("schedule --resume", "create guarded", "hold guarded", "guard 1d", "release guarded", "schedule --daily 1 --pause")
+                .forEach(words -> run("snapshot " + words));
+        Scratch.eventually(() -> assertThat(TwoSites.snapshots(volume.mount, "daily-")).isNotEmpty());
+        var daily = TwoSites.snapshots(volume.mount, "daily-").getFirst();
+        assertThat(OnTwoMounts.cairn(volume.mount, "snapshot", "delete", daily.getFileName().toString()).code()).isOne();
+        shell("chmod 555 .snapshots");
+        awaitEvents("guard-loosening", "gave .snapshots the mode 555");
+        assertThat(events()).containsOnlyOnce("lowered the schedule").containsOnlyOnce("released the snapshot")
+                .containsOnlyOnce("paused the schedule").doesNotContain("deleted the snapshot daily-");
     }
 
     private static void setMirror(MirrorRecord.Builder record) {

@@ -92,11 +92,15 @@ final class SpaceTrials {
         Scratch.eventually(() -> assertThat(Files.getFileStore(volume.main.mount).getTotalSpace()).isGreaterThan(TrialVolume.DISK_BYTES));
     }
 
-    static void noRoomToConvert(TrialVolume volume) {
-        fillUp(volume);
+    /// Parity takes half as much room again as a single copy.
+    static void noRoomToConvert(TrialVolume volume) throws IOException {
+        long bytesBefore = Files.getFileStore(volume.main.mount).getTotalSpace();
+        volume.run("copies --data 1 DIR");
+        Scratch.eventually(() -> assertThat(Files.getFileStore(volume.main.mount).getTotalSpace()).isGreaterThan(bytesBefore * 3 / 2));
+        fill(volume, 95);
         volume.run("copies --data 2+1 --force DIR");
         volume.await(Name.CONVERSION_STALLED);
-        volume.shell("rm ballast rest");
+        volume.shell("rm ballast");
         volume.awaitEnd(Name.CONVERSION_STALLED);
     }
 

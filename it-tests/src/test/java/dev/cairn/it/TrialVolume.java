@@ -10,16 +10,20 @@ import dev.cairn.node.status.Condition.Name;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /// A running volume of one kind, on which [AdviceTrials] raise conditions and follow their advice.
 ///
-/// The main machine has its state and its disks on two file systems of their own, which a trial can fill or freeze.
+/// Each machine's state is on a file system of its own, and all disks are on a further one. A trial can fill or freeze those.
 final class TrialVolume implements AutoCloseable {
     enum Kind {
         /// Plain `cairn up`.
@@ -55,12 +59,12 @@ final class TrialVolume implements AutoCloseable {
 
     void start() throws IOException {
         shell("""
-                cd ..; mkdir bin disks
-                for name in disks a.home; do
+                cd ..; mkdir bin
+                for name in disks a.home %s; do
                     truncate -s 3G $name.ext4; mkfs.ext4 -q -m 0 -E lazy_itable_init,lazy_journal_init $name.ext4
-                    mount -o loop,noinit_itable $name.ext4 $name
+                    mkdir -p $name; mount -o loop,noinit_itable $name.ext4 $name
                 done
-                """);
+                """.formatted(kind == Kind.CLUSTER ? "b.home c.home" : ""));
         program("mail", "exit 0");
         smartctl("{\"serial_number\": \"Z1\", \"smart_status\": {\"passed\": true}}");
         cluster.addToEnvironment(clock.environment());
@@ -83,16 +87,53 @@ final class TrialVolume implements AutoCloseable {
         main.found("--device", loop, "-o", notify);
         for (var name : List.of("b", "c")) {
             others.add(cluster.machine(name));
-            images.add(others.getLast().disk("disk", DISK_BYTES));
-            others.getLast().join(main.invite(), "--device", images.getLast()).orFail();
+            others.getLast().join(main.invite(), "--device", newDisk()).orFail();
         }
         main.awaitSurvivesOneMachine();
     }
 
-    /// A blank disk of the main machine.
+    List<Machine> machines() {
+        return Stream.concat(Stream.of(main), others.stream()).toList();
+    }
+
+    private void onAllMachines(Function<Machine, TestVolume.Ran> command) {
+        machines().stream().map(machine -> meanwhile(() -> command.apply(machine))).toList().forEach(ran -> ran.join().orFail());
+    }
+
+    void stopAll() {
+        onAllMachines(machine -> machine.cairn("down", "--state", machine.state.dir()));
+    }
+
+    void startAll() {
+        onAllMachines(Machine::up);
+    }
+
+    /// A blank disk.
     Path newDisk() throws IOException {
         images.add(cluster.scratch.file("disks/" + madeDisks++, DISK_BYTES));
         return images.getLast();
+    }
+
+    /// A machine that mounts the volume over the network, with the secret in the file `secret` of its home.
+    ///
+    /// @param prefix see [OwnedCluster#machine(String, String, List)]
+    Machine client(String name, String... prefix) throws IOException {
+        var client = cluster.machine(name, "", List.of(prefix));
+        Files.createDirectories(client.mount);
+        Files.writeString(Files.createFile(client.home.resolve("secret"),
+                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------"))), run("secret DIR"));
+        mount(client);
+        return client;
+    }
+
+    void mount(Machine client) {
+        client.cairn("mount", "-o", "notify=/bin/true,transport=dev-fuse,secret=%s/secret,state=%s".formatted(client.home,
+                client.state.dir()), main.listen + ":/", client.mount).orFail();
+    }
+
+    /// For steps that wait, so each has a thread of its own.
+    static <T> CompletableFuture<T> meanwhile(Supplier<T> step) {
+        return CompletableFuture.supplyAsync(step, Thread.ofPlatform().daemon()::start);
     }
 
     String deviceNr(Path disk) {
@@ -115,6 +156,21 @@ final class TrialVolume implements AutoCloseable {
         return TestVolume.shell("mkdir -p '%s' 2>/dev/null || true; cd '%1$s'; %s".formatted(main.mount, script)).orFail().out();
     }
 
+    /// Every write to that file system waits until the steps are over.
+    <T> T whileFrozen(Path fileSystem, Supplier<T> steps) {
+        TestVolume.shell("fsfreeze -f " + fileSystem).orFail();
+        try {
+            return steps.get();
+        } finally {
+            TestVolume.shell("fsfreeze -u " + fileSystem).orFail();
+        }
+    }
+
+    /// Starts a script that runs until the trial destroys it.
+    Process spawn(String script) throws IOException {
+        return new ProcessBuilder("bash", "-ec", script).directory(dir.toFile()).inheritIO().start();
+    }
+
     /// Runs a command on the main machine, and fills in DIR and STATE.
     TestVolume.Ran attempt(String words) {
         return type(Advice.NONE.withDir(main.mount).withState(main.state.dir()).command(words));
@@ -131,7 +187,8 @@ final class TrialVolume implements AutoCloseable {
     }
 
     private static List<Config> conditions(Machine machine) {
-        var status = ConfigFactory.parseString(machine.cairn("status", "--json", "--state", machine.state.dir()).out());
+        var status = ConfigFactory.parseString(
+                OnTwoMounts.cairn(machine.home, "status", "--json", "--state", machine.state.dir().toString()).out());
         return Stream.of("conditions", "cluster.conditions").filter(status::hasPath)
                 .<Config>flatMap(key -> status.getConfigList(key).stream()).toList();
     }
@@ -141,7 +198,11 @@ final class TrialVolume implements AutoCloseable {
     }
 
     boolean has(Name name) {
-        return names(conditions(main)).contains(name.text());
+        return has(main, name);
+    }
+
+    boolean has(Machine machine, Name name) {
+        return names(conditions(machine)).contains(name.text());
     }
 
     /// Waits for the condition, and returns what `status` says about it.
@@ -155,6 +216,7 @@ final class TrialVolume implements AutoCloseable {
             var all = conditions(machine);
             assertThat(names(all)).contains(name.text());
             var found = all.get(names(all).indexOf(name.text()));
+            System.out.println("XALL " + names(all)); //DEBUG
             text.append(found.getString("what")).append("; ").append(found.getString("action"));
         });
         System.out.println(name.text() + ": " + text);

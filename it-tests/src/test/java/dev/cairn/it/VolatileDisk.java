@@ -15,16 +15,21 @@ record VolatileDisk(Path device, long pid) {
 
     /// Closing the scratch directory removes the disk.
     static VolatileDisk create(Scratch scratch, String name, long bytes, int megabytesPerSecond) throws IOException {
+        var image = scratch.file(name + ".img", bytes);
+        var disk = serve(scratch, image, name, Map.of("DISK_VOLATILE", "1", "DISK_MBPS", String.valueOf(megabytesPerSecond)));
+        return new VolatileDisk(scratch.loop(disk), Scratch.processesNaming(image).findFirst().orElseThrow().pid());
+    }
+
+    /// Starts the model with these variables, and returns the file through which it serves the image.
+    static Path serve(Scratch scratch, Path image, String name, Map<String, String> variables) throws IOException {
         var model = scratch.dir.resolve("harddisk").toString();
         if (!Files.exists(Path.of(model))) {
             var source = TestVolume.repositoryRoot().resolve("it-tests/bench/harddisk.c").toString();
             TestVolume.run(WITHIN, Map.of(), "gcc", "-O2", "-I" + FUSE_HEADER.getParent(), "-o", model, source, "-lfuse3").orFail();
         }
-        var image = scratch.file(name + ".img", bytes);
         var mount = scratch.folder(name);
-        TestVolume.run(WITHIN, Map.of("DISK_VOLATILE", "1", "DISK_MBPS", String.valueOf(megabytesPerSecond)), model, image.toString(),
-                mount.toString()).orFail();
-        return new VolatileDisk(scratch.loop(mount.resolve("disk")), Scratch.processesNaming(image).findFirst().orElseThrow().pid());
+        TestVolume.run(WITHIN, variables, model, image.toString(), mount.toString()).orFail();
+        return mount.resolve("disk");
     }
 
     /// The machine has lost its power too. So its page cache first drains into the disk that still ignores all writes.

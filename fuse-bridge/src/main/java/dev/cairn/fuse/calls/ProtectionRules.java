@@ -10,13 +10,16 @@ import dev.cairn.filesystem.Xattrs;
 import dev.cairn.fuse.calls.Weakenings.Weakening;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.GuardChange;
 import dev.cairn.proto.Limits;
 import dev.cairn.proto.MirrorRecord;
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.RestoreHolds;
 import dev.cairn.transaction.SnapshotKind;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
@@ -159,11 +162,16 @@ public record ProtectionRules(Request request) {
         }
     }
 
-    /// Has the server make the change.
+    /// Has the server make the change. A request that waits for the guard counts as refused, because it has weakened nothing yet.
     public SnapshotsChanged changeSnapshots(ChangeSnapshots change) {
         var snapshots = request.calls.client.snapshots;
-        var schedule = change.hasSchedule() ? snapshots.list(GetSnapshots.newBuilder().setAfterNr(Integer.MAX_VALUE)).getSchedule()
-                : SnapshotSchedule.getDefaultInstance();
+        var setting = change.getGuard().getSet();
+        boolean pauses = setting.getSetting() == GuardChange.Setting.PAUSE && setting.getValue() != 0 && !change.getGuard().getDryRun();
+        boolean releases = change.hasHold() && !change.getHold().getHeld();
+        var before = change.hasSchedule() || pauses || releases
+                ? snapshots.list(GetSnapshots.newBuilder().setName(change.getHold().getName()).setAfterNr(Integer.MAX_VALUE))
+                : SnapshotList.getDefaultInstance();
+        var schedule = before.getSchedule();
         var changed = snapshots.change(change);
         if (!changed.getRefused().isEmpty()) {
             return changed;
@@ -172,13 +180,20 @@ public record ProtectionRules(Request request) {
             boolean isRetained = changed.getSnapshot().getRetainedUntil() > Instant.now().getEpochSecond();
             found(isRetained ? "retained snapshots" : "snapshots",
                     "deleted the %ssnapshot %s".formatted(isRetained ? "retained " : "", changed.getSnapshot().getName()));
-        } else if (change.hasHold() && !change.getHold().getHeld()) {
+        } else if (releases && before.getSnapshotsList().stream().anyMatch(former -> hasLostHold(former, changed.getSnapshot()))) {
             found("holds", "released the snapshot " + change.getHold().getName());
         } else if (change.hasSchedule() && isLower(change.getSchedule(), schedule)) {
             found("the schedule", "lowered the schedule from %s to %s hourly, daily and monthly snapshots"
                     .formatted(counts(schedule), counts(change.getSchedule())));
+        } else if (pauses && !schedule.getPaused()) {
+            found("the schedule", "paused the schedule of snapshots");
         }
         return changed;
+    }
+
+    /// A running restore keeps its hold.
+    private static boolean hasLostHold(SnapshotInfo before, SnapshotInfo after) {
+        return RestoreHolds.isHeldByOperator(before) || (before.getHeld() && !after.getHeld());
     }
 
     /// Agents, pulls and users' restores delete their own snapshots all day.
