@@ -44,8 +44,7 @@ class AdviceCoverageTest {
     private static final Map<String, Cases> TRIED_ELSEWHERE = Map.of(
             "java/dev/cairn/it/FullAndFailingTest.java", on(Set.of(PAIR), Name.MOUNT_FAILED, Name.COMMIT_FAILED),
             "java/dev/cairn/it/HistoriesTest.java", on(Set.of(CLUSTER), Name.HISTORY_CONFLICT),
-            "java/dev/cairn/it/PartialCutTest.java", on(Set.of(CLUSTER), Name.SLOTS_CUT),
-            "java/dev/cairn/it/SnapshotGuardTest.java", on(Set.of(CLUSTER), Name.GUARD_IGNORED));
+            "java/dev/cairn/it/PartialCutTest.java", on(Set.of(CLUSTER), Name.SLOTS_CUT));
 
     /// This list only shrinks.
     private static final List<Cases> UNTRIED = List.of(

@@ -45,7 +45,6 @@ final class AdviceTrials {
             trial(EVERY_KIND, NodeTrials::failingMail, Name.NOTIFY_FAILED),
             trial(EVERY_KIND, NodeTrials::hiddenFiles, Name.FILES_HIDDEN),
             trial(EVERY_KIND, NodeTrials::fullStateDisk, Name.STATE_DISK_FULL),
-            trial(Set.of(CLUSTER), NodeTrials::fullJournalDisk, Name.SLOT_OUT),
             trial(WITH_DISKS, NodeTrials::hangingJournal, Name.SLOT_BEHIND),
             trial(EVERY_KIND, NodeTrials::unsafeGateway, Name.GATEWAY_UNSAFE),
             trial(EVERY_KIND, NodeTrials::unmounted, Name.MOUNT_ENDED, Name.NOT_MOUNTED),
@@ -55,10 +54,13 @@ final class AdviceTrials {
             trial(WITH_DISKS, NodeTrials::restartingClient, Name.GRACE_PERIOD),
             trial(WITH_DISKS, NodeTrials::clonedClient, Name.MOUNT_FAILED),
             trial(WITH_DISKS, NodeTrials::client, Name.SECRET_REFUSED, Name.NODE_SILENT),
+            trial(Set.of(OWN_DISKS), NodeTrials::foreignHistory, Name.HISTORY_CONFLICT));
+
+    static final List<Trial> OF_SLOTS = List.of(
+            trial(Set.of(CLUSTER), NodeTrials::fullJournalDisk, Name.SLOT_OUT),
             trial(Set.of(CLUSTER), NodeTrials::deadMachines, Name.SLOT_DOWN, Name.SLOTS_MISSING, Name.SERVER_UNREACHABLE, Name.STARTING),
             trial(Set.of(CLUSTER), NodeTrials::lostJournal, Name.SLOT_RECOVERING),
-            trial(Set.of(CLUSTER), NodeTrials::removedSlot, Name.SLOT_REMOVED),
-            trial(Set.of(OWN_DISKS), NodeTrials::foreignHistory, Name.HISTORY_CONFLICT));
+            trial(Set.of(CLUSTER), NodeTrials::removedSlot, Name.SLOT_REMOVED));
 
     static final List<Trial> OF_DISKS = List.of(
             trial(EVERY_KIND, DiskTrials::hangingDisks, Name.DEVICE_STALLED, Name.WAITING),
@@ -70,7 +72,10 @@ final class AdviceTrials {
             trial(WITH_DISKS, DiskTrials::fullNewDisk, Name.REPAIR_STALLED),
             trial(EVERY_KIND, DiskTrials::rottenMetadata, Name.METADATA_DAMAGED),
             trial(Set.of(PAIR), DiskTrials::refusedRepair, Name.TOO_FEW_COPIES, Name.REPAIR_STALLED),
-            trial(WITH_DISKS, DiskTrials::unreadableSector, Name.DATA_UNREADABLE));
+            trial(WITH_DISKS, DiskTrials::unreadableSector, Name.DATA_UNREADABLE),
+            // The guard stays on from here.
+            trial(EVERY_KIND, ArchiveTrials::massChange, Name.MASS_CHANGE, Name.GUARD_LOOSENING),
+            trial(WITH_DISKS, ArchiveTrials::olderSlot, Name.GUARD_IGNORED));
 
     /// These move the nodes' clocks.
     static final List<Trial> OF_TIME = List.of(
@@ -86,12 +91,9 @@ final class AdviceTrials {
             trial(WITH_DISKS, TimeTrials::evictedClient, Name.CHANGES_LOST, Name.LOCKS_LOST),
             trial(EVERY_KIND, TimeTrials::lostMapping, Name.WRITE_BACK_FAILED),
             trial(EVERY_KIND, DiskTrials::rottenCopy, Name.BAD_BLOCKS),
-            trial(EVERY_KIND, DiskTrials::lateScrub, Name.SCRUB_OVERDUE),
-            // The guard stays on from here.
-            trial(EVERY_KIND, ArchiveTrials::massChange, Name.MASS_CHANGE, Name.GUARD_LOOSENING),
-            trial(Set.of(OWN_DISKS), ArchiveTrials::olderServer, Name.GUARD_IGNORED));
+            trial(EVERY_KIND, DiskTrials::lateScrub, Name.SCRUB_OVERDUE));
 
-    static final List<Trial> ALL = Stream.of(OF_FILES, OF_NODES, OF_DISKS, OF_TIME).flatMap(List::stream).toList();
+    static final List<Trial> ALL = Stream.of(OF_FILES, OF_NODES, OF_SLOTS, OF_DISKS, OF_TIME).flatMap(List::stream).toList();
 
     private AdviceTrials() {}
 

@@ -200,19 +200,20 @@ final class ArchiveTrials {
         volume.awaitEnd(Name.GUARD_LOOSENING);
     }
 
-    /// The only machine goes back to version 0.9, which a newer client notices.
-    static void olderServer(TrialVolume volume) throws IOException {
+    /// One machine goes back to version 0.9. If it is the only one, a newer client notices.
+    static void olderSlot(TrialVolume volume) throws IOException {
+        var older = volume.machines().getLast();
         volume.run("snapshot guard 1d DIR");
-        volume.run("down DIR");
-        var release = Release.V0_9.launcher().getParent();
-        volume.shell("cd ..; mkdir installed; cp %s/{cairn,cairn-node.jar} installed".formatted(release));
+        older.cairn("down", older.mount).orFail();
+        // A restart runs the launcher that has started the node.
+        var launcher = Release.V0_9.launcher();
+        volume.shell("mkdir ../installed; cp %s ../installed; ln -s %s/cairn-node* ../installed".formatted(launcher, launcher.getParent()));
         TestVolume.run(Duration.ofMinutes(2), TestVolume.asUser(volume.clock.environment()), "env", "-u", "CAIRN_JAR",
-                volume.dir + "/installed/cairn", "up", "--state", volume.main.state.dir().toString(), volume.main.mount.toString())
-                .orFail();
-        var client = volume.client("newer");
-        assertThat(volume.await(client, Name.GUARD_IGNORED)).contains("cairn restart");
-        volume.shell("cp --remove-destination %s %s ../installed".formatted(TestVolume.launcher(), NodeTrials.JAR));
-        volume.run("restart DIR");
-        volume.awaitEnd(client, Name.GUARD_IGNORED);
+                volume.dir + "/installed/cairn", "up", "--state", older.state.dir().toString(), older.mount.toString()).orFail();
+        var newer = volume.others.isEmpty() ? volume.client("newer") : volume.main;
+        assertThat(volume.await(newer, Name.GUARD_IGNORED)).contains("cairn restart");
+        volume.shell("cd ../installed; rm *; cp %s .; ln -s %s .".formatted(TestVolume.launcher(), NodeTrials.JAR));
+        Scratch.eventually(() -> older.cairn("restart", older.mount).orFail());
+        volume.awaitEnd(newer, Name.GUARD_IGNORED);
     }
 }

@@ -46,6 +46,11 @@ class ConditionAdviceTest {
     }
 
     @Test
+    void slots_on_a_cluster() throws Exception {
+        run(AdviceTrials.OF_SLOTS, Kind.CLUSTER);
+    }
+
+    @Test
     void disks_on_a_pair() throws Exception {
         run(AdviceTrials.OF_DISKS, Kind.PAIR);
     }

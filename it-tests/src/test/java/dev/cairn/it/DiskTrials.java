@@ -224,7 +224,7 @@ final class DiskTrials {
         volume.await(Name.REPAIR_STALLED);
         volume.shell("mount -o remount,size=300M " + small);
         volume.awaitEnd(Name.REPAIR_STALLED);
-        System.out.println(replaced.join());
+        replaced.join().orFail();
         Scratch.eventually(() -> assertThat(volume.attempt("device list DIR").out()).doesNotContain(old.toString()));
         volume.images.add(disk);
         volume.shell("rm written");
@@ -250,6 +250,6 @@ final class DiskTrials {
         volume.images.removeLast();
         volume.follow(advice, "device replace", "NR", nr, "PATH", volume.newDisk());
         volume.awaitEnd(Name.DATA_UNREADABLE);
-        System.out.println(removal.join());
+        removal.join().orFail();
     }
 }

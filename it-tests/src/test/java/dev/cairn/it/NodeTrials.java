@@ -213,7 +213,9 @@ final class NodeTrials {
         }
         var advice = volume.await(client, Name.MOUNT_FAILED);
         clone.cairn("down", clone.mount).orFail();
-        volume.follow(advice, "down --lazy");
+        assertThat(advice).contains("node_id", "cairn down --lazy");
+        assertThat(client.cairn("down", "--lazy", "--state", client.state.dir()).err()).contains("has stopped", "last changes are lost");
+        Files.delete(client.state.dir().resolve("node_id"));
         volume.follow(advice, "up");
         volume.awaitEnd(client, Name.MOUNT_FAILED);
         client.cairn("down", client.mount).orFail();
@@ -258,9 +260,11 @@ final class NodeTrials {
         var elsewhere = volume.cluster.machine("elsewhere");
         volume.run("down DIR");
         volume.shell("cd ..; cp --sparse=always disks/[0-9]* elsewhere.home; rm " + image);
-        volume.main.up().orFail();
         var copies = volume.images.stream().map(one -> elsewhere.home.resolve(one.getFileName()));
         elsewhere.cairn(Stream.concat(Stream.of("recover", "--accept-loss", "--state", elsewhere.state.dir()), copies).toArray()).orFail();
+        elsewhere.found();
+        elsewhere.cairn("down", elsewhere.mount).orFail();
+        volume.main.up().orFail();
         volume.shell("cd ..; cp --sparse=always elsewhere.home/%s disks/new; mv disks/new %s".formatted(image.getFileName(), image));
         var advice = volume.await(Name.HISTORY_CONFLICT);
         volume.run("down DIR");

@@ -172,7 +172,7 @@ final class TimeTrials {
             volume.shell("touch flushed; sync flushed");
             volume.await(Name.DEVICE_OUT);
             volume.run("snapshot restore --no-snapshot tuesday %s/film".formatted(volume.main.mount));
-            Scratch.eventually(() -> assertThat(volume.main.status()).contains("unchecked"));
+            Scratch.eventually(() -> volume.shell("grep -qa 'unread blocks has ended, and is incomplete' ../?.home/state/node.log"));
             volume.clock.skip(Duration.ofMinutes(11));
             volume.await(Name.UNCHECKED_BLOCKS);
         } finally {
