@@ -37,6 +37,8 @@ class AdviceCoverageTest {
             // Its devices are two image files that never go out, and have one copy of the data. With another history they refuse to start.
             on(Set.of(PAIR), Name.DISK_DECAYING, Name.SMART_UNREADABLE, Name.RAID_SIGNATURE, Name.HISTORY_CONFLICT, Name.DEVICE_RECOVERED,
                     Name.REBUILD_ROOM_LOW, Name.RESERVE_MISSING, Name.CONVERSION_STALLED, Name.DEVICE_OUT, Name.COPIES_UNREACHABLE),
+            // A pair's replicas of metadata share one device. A missing one shows as bad blocks.
+            on(Set.of(PAIR), Name.TOO_FEW_COPIES),
             // A disk that fails goes out. The commit then waits for a disk, or its changes are lost.
             on(WITH_DISKS, Name.COMMIT_FAILED));
 

@@ -71,7 +71,7 @@ final class AdviceTrials {
             trial(WITH_DISKS, DiskTrials::deadDisk, Name.DEVICE_ERROR, Name.DEVICE_OUT, Name.TOO_FEW_COPIES),
             trial(WITH_DISKS, DiskTrials::fullNewDisk, Name.REPAIR_STALLED),
             trial(EVERY_KIND, DiskTrials::rottenMetadata, Name.METADATA_DAMAGED),
-            trial(Set.of(PAIR), DiskTrials::refusedRepair, Name.TOO_FEW_COPIES, Name.REPAIR_STALLED),
+            trial(Set.of(PAIR), DiskTrials::refusedRepair, Name.REPAIR_STALLED),
             trial(WITH_DISKS, DiskTrials::unreadableSector, Name.DATA_UNREADABLE),
             // The guard stays on from here.
             trial(EVERY_KIND, ArchiveTrials::massChange, Name.MASS_CHANGE, Name.GUARD_LOOSENING),

@@ -89,11 +89,9 @@ class ConditionAdviceTest {
                 if (trial.kinds().contains(kind) && trial.conditions().stream().anyMatch(name -> chosen.test(name.text()))) {
                     long beganNanos = System.nanoTime();
                     volume.ended.clear();
-                    try { //DEBUG
                     volume.awaitAllCopies();
                     trial.steps().run(volume);
                     assertThat(volume.ended).as("the conditions that the trial has seen end").containsAll(trial.conditions());
-                    } catch (Throwable e) { System.out.println("XFAIL " + trial.conditions() + " " + e); for (var s : e.getStackTrace()) if (s.toString().contains("Trials")) System.out.println("XFAIL  at " + s); } //DEBUG
                     System.out.printf("%s took %d s%n", trial.conditions(), Duration.ofNanos(System.nanoTime() - beganNanos).toSeconds());
                 }
             }

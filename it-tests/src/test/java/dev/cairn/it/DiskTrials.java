@@ -208,10 +208,9 @@ final class DiskTrials {
         volume.shell("mount --bind %s %s".formatted(disk, volume.main.state.metaImage()));
         volume.main.up().orFail();
         volume.run("scrub start --restart DIR");
-        volume.await(Name.TOO_FEW_COPIES);
         volume.await(Name.REPAIR_STALLED);
         Files.delete(flaw);
-        volume.awaitEnd(Name.TOO_FEW_COPIES, Name.REPAIR_STALLED);
+        volume.awaitEnd(Name.REPAIR_STALLED);
     }
 
     /// The new disk is an image on a file system that is too small for it.

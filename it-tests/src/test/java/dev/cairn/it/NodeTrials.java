@@ -7,10 +7,7 @@ import dev.cairn.node.status.Condition.Name;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 
 /// The [AdviceTrials] of nodes and of the machines around them.
@@ -119,6 +116,14 @@ final class NodeTrials {
         volume.awaitEnd(Name.NODE_SILENT);
     }
 
+    /// A command that has waited for missing machines may have given up, while its node goes on trying.
+    private static void awaitMount(OwnedCluster.Machine machine, CompletableFuture<TestVolume.Ran> start) {
+        if (start.join().code() != 0) {
+            assertThat(start.join().err()).contains("it goes on trying");
+            machine.up().orFail();
+        }
+    }
+
     static void deadMachines(TrialVolume volume) {
         volume.others.getFirst().kill();
         volume.await(Name.SLOT_DOWN);
@@ -129,8 +134,8 @@ final class NodeTrials {
         volume.main.kill();
         var first = meanwhile(volume.main::up);
         volume.await(Name.STARTING);
-        Stream.concat(volume.others.stream().map(other -> meanwhile(other::up)), Stream.of(first)).toList()
-                .forEach(started -> started.join().orFail());
+        volume.others.stream().map(other -> meanwhile(other::up)).toList().forEach(started -> started.join().orFail());
+        awaitMount(volume.main, first);
         volume.awaitEnd(Name.SLOT_DOWN, Name.DEVICE_OUT, Name.SLOTS_MISSING, Name.SERVER_UNREACHABLE, Name.STARTING);
         volume.main.awaitSurvivesOneMachine();
     }
@@ -240,7 +245,7 @@ final class NodeTrials {
         var started = meanwhile(robbed::up);
         volume.await(robbed, Name.SLOT_RECOVERING);
         volume.others.getLast().up().orFail();
-        started.join().orFail();
+        awaitMount(robbed, started);
         volume.awaitEnd(robbed, Name.SLOT_RECOVERING);
         volume.main.awaitSurvivesOneMachine();
     }

@@ -93,7 +93,7 @@ public final class Scratch implements AutoCloseable {
 
     /// For what follows a change with a delay: status, metrics, the log, and the space of deleted files.
     static void eventually(ThrowingRunnable assertion) {
-        Awaitility.await().pollInSameThread().pollDelay(Duration.ZERO).pollInterval(BACKOFF).atMost(Duration.ofSeconds(Long.getLong("cairn.w", 120)))
+        Awaitility.await().pollInSameThread().pollDelay(Duration.ZERO).pollInterval(BACKOFF).atMost(Duration.ofMinutes(2))
                 .untilAsserted(assertion);
     }
 

@@ -216,7 +216,6 @@ final class TrialVolume implements AutoCloseable {
             var all = conditions(machine);
             assertThat(names(all)).contains(name.text());
             var found = all.get(names(all).indexOf(name.text()));
-            System.out.println("XALL " + names(all)); //DEBUG
             text.append(found.getString("what")).append("; ").append(found.getString("action"));
         });
         System.out.println(name.text() + ": " + text);
