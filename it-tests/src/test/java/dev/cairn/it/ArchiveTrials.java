@@ -162,11 +162,11 @@ final class ArchiveTrials {
             volume.awaitEnd(Name.MIRROR_BEHIND);
 
             // Version 0.7 leaves a record without this mark.
-            var saved = volume.shell("getfattr -e hex -n cairn.hide.mirror.far .").replaceFirst("(?s).*=0x(\\w+).*", "$1");
+            var xattr = "cairn.hide.mirror.target." + Files.getAttribute(copy, "unix:ino");
+            var saved = volume.shell("getfattr -e hex -n %s .".formatted(xattr)).replaceFirst("(?s).*=0x(\\w+).*", "$1");
             var record = MirrorRecord.parseFrom(HexFormat.of().parseHex(saved)).toBuilder();
             record.getHeldBuilder().clearCompared();
-            volume.shell("setfattr -n cairn.hide.mirror.far -v 0x%s .; sync ."
-                    .formatted(HexFormat.of().formatHex(record.build().toByteArray())));
+            volume.shell("setfattr -n %s -v 0x%s .; sync .".formatted(xattr, HexFormat.of().formatHex(record.build().toByteArray())));
             volume.await(Name.MIRROR_UNCOMPARED);
             volume.main.cairn("mirror", "pull", "--name", "far", "-e", ssh, "far:" + far.source, copy).orFail();
             volume.awaitEnd(Name.MIRROR_UNCOMPARED);

@@ -139,7 +139,7 @@ class ProtectionEventsTest {
     }
 
     private static void setMirror(MirrorRecord.Builder record) {
-        shell("setfattr -n cairn.hide.mirror.far -v 0x%s .".formatted(HexFormat.of().formatHex(record.build().toByteArray())));
+        shell("setfattr -n cairn.hide.mirror.source.far -v 0x%s .".formatted(HexFormat.of().formatHex(record.build().toByteArray())));
     }
 
     @Test
@@ -158,7 +158,7 @@ class ProtectionEventsTest {
         setMirror(record.setKeepLast(6));
         setMirror(record.setKeepLast(1));
         setMirror(record.setWarnAfterSec(7200));
-        shell("setfattr -x cairn.hide.mirror.far .");
+        shell("setfattr -x cairn.hide.mirror.source.far .");
         awaitEvents("removed the xattr cairn.hide.copy.cold", "the policy of tier cold was removed",
                 "lowered the number of snapshots of mirror far\n", "put off the warning of mirror far", "removed the record of mirror far");
         assertThat(events()).containsOnlyOnce("was edited").containsOnlyOnce("the xattr").doesNotContain("restore-point");

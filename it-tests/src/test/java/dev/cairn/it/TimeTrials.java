@@ -58,7 +58,8 @@ final class TimeTrials {
 
     static void slowCommits(TrialVolume volume) {
         Scratch.eventually(() -> {
-            volume.shell("fsfreeze -f ../disks; (sleep 6.5; fsfreeze -u ../disks) & dd if=/dev/zero of=slow bs=1M count=1 conv=fsync; wait");
+            volume.shell("fsfreeze -f ../disks; (sleep 6.5; fsfreeze -u ../disks) & "
+                    + "dd if=/dev/zero of=slow bs=1M count=1 conv=fsync; wait");
             assertThat(volume.has(Name.COMMIT_SLOW)).isTrue();
         });
         volume.follow(volume.await(Name.COMMIT_SLOW), "device list");

@@ -113,8 +113,8 @@ public record ProtectionRules(Request request) {
             foundInAttempt("Cairn's own xattrs", (value == null ? "removed" : "set") + " the xattr " + text.replaceFirst("(?s)/.*", "/..."),
                     ino);
         } else if (former != null) {
-            mirror(former).flatMap(before -> ofMirror(before, value))
-                    .ifPresent(what -> foundInAttempt("mirrors", what + " of mirror " + text.substring(MIRROR_RECORD.length()), 0));
+            mirror(former).flatMap(before -> ofMirror(before, value).map(what -> what + " of mirror " + before.getName()))
+                    .ifPresent(what -> foundInAttempt("mirrors", what, 0));
         }
     }
 
