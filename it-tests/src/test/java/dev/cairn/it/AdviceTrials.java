@@ -37,7 +37,6 @@ final class AdviceTrials {
             trial(EVERY_KIND, SpaceTrials::fullData, Name.NEARLY_FULL, Name.DATA_LOW),
             trial(EVERY_KIND, SpaceTrials::fullMetadata, Name.METADATA_LOW, Name.SNAPSHOT_MISSED),
             trial(WITH_DISKS, SpaceTrials::noRoomToRebuild, Name.REBUILD_ROOM_LOW, Name.RESERVE_MISSING),
-            // A pair ends with this one, because it becomes a volume with disks.
             trial(EVERY_KIND, SpaceTrials::moreRoom, Name.NEARLY_FULL),
             trial(WITH_DISKS, SpaceTrials::noRoomToConvert, Name.CONVERSION_STALLED));
 

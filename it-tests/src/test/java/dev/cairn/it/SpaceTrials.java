@@ -111,7 +111,10 @@ final class SpaceTrials {
         volume.shell("truncate -s +256M " + image);
         volume.follow(advice, "resize");
         volume.awaitEnd(Name.NEARLY_FULL);
-
+        if (volume.kind == Kind.PAIR) {
+            assertThat(advice).contains("takes a second copy, and so makes no room");
+            return;
+        }
         fill(volume, 93);
         volume.follow(volume.await(Name.NEARLY_FULL), "device add", "PATH", volume.newDisk());
         volume.awaitEnd(Name.NEARLY_FULL);

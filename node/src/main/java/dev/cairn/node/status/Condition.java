@@ -20,7 +20,8 @@ public record Condition(Name name, String what, String action, List<ConditionSub
     private static final int SUBJECTS_MAX = 200;
 
     private static final String MAKE_ROOM = "delete something, add a disk with 'cairn device add PATH DIR', or enlarge the device and "
-            + "run 'cairn resize DIR'. A cluster needs new room on as many machines as it keeps copies";
+            + "run 'cairn resize DIR'. A cluster needs new room on as many machines as it keeps copies. "
+            + "The first disk that is added to a pair of devices takes a second copy, and so makes no room";
 
     public enum Severity { WARNING, CRITICAL }
 
