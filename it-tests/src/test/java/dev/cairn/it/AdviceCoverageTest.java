@@ -46,14 +46,16 @@ class AdviceCoverageTest {
     private static final Map<String, Cases> TRIED_ELSEWHERE = Map.of(
             "java/dev/cairn/it/FullAndFailingTest.java", on(Set.of(PAIR), Name.MOUNT_FAILED, Name.COMMIT_FAILED),
             "java/dev/cairn/it/HistoriesTest.java", on(Set.of(CLUSTER), Name.HISTORY_CONFLICT),
-            "java/dev/cairn/it/PartialCutTest.java", on(Set.of(CLUSTER), Name.SLOTS_CUT));
+            "java/dev/cairn/it/PartialCutTest.java", on(Set.of(CLUSTER), Name.SLOTS_CUT),
+            "resources/dev/cairn/it/shared-address.sh",
+            on(Set.of(CLUSTER), Name.ADDRESS_NO_HOLDER, Name.ADDRESS_NO_STANDBY, Name.GATEWAY_FAILING));
 
     /// This list only shrinks.
     private static final List<Cases> UNTRIED = List.of(
             // They need millions of extents, or billions of snapshots. HeapLowTest and NumbersLowTest check their rules.
             on(EVERY_KIND, Name.HEAP_LOW, Name.NUMBERS_LOW),
-            // They need hosts with gateways. The tests of the shared address raise them, but do not check their end.
-            on(EVERY_KIND, Name.ADDRESS_NO_HOLDER, Name.ADDRESS_NO_STANDBY, Name.GATEWAY_FAILING),
+            // They need hosts with gateways. A shared address is meant for a cluster, and is tried there.
+            on(ONE_MACHINE, Name.ADDRESS_NO_HOLDER, Name.ADDRESS_NO_STANDBY, Name.GATEWAY_FAILING),
             // They need a second bad sector under a repair of the metadata, or reads that hang for ten minutes.
             on(Set.of(PAIR), Name.DATA_UNREADABLE, Name.UNCHECKED_BLOCKS));
 

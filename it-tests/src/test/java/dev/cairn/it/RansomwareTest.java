@@ -47,7 +47,9 @@ class RansomwareTest {
                     machines.stream().map(machine -> machine.listen).collect(Collectors.joining(",", "", ":/")),
                     Files.createDirectories(client.mount)).orFail();
             var share = gateway.mount.resolve("shared");
-            script("fill", share, FILES);
+            // A gateway's mount would commit each file by itself.
+            script("fill", client.mount.resolve("shared"), FILES);
+            client.cairn("sync", client.mount).orFail();
             long fillerBytes = share.toFile().getUsableSpace() - share.toFile().getTotalSpace() * (100 - FULL_PERCENT) / 100;
             TestVolume.shell("fallocate -l %d %s/filler".formatted(fillerBytes, gateway.mount)).orFail();
             gateway.cairn("snapshot", "schedule", "--hourly", 24, "--daily", 7, gateway.mount).orFail();

@@ -11,10 +11,13 @@ import socket
 import subprocess
 import sys
 import time
+from concurrent.futures import ProcessPoolExecutor
+from functools import partial
 from pathlib import Path
 
 USER = 'www-data'
 FILES_PER_FOLDER = 500
+CONNECTIONS = 8
 YEAR_2015 = 1_420_070_400
 # Samba's Python client knows no other port.
 SMB_PORT = 445
@@ -69,27 +72,33 @@ def start_samba(share, directory):
     raise AssertionError((home / 'log').read_text())
 
 
-def attack(share, count, directory):
+def encrypt(config, chosen):
     from samba import credentials
     from samba.samba3 import libsmb_samba_internal, param
+    settings = param.get_context()
+    settings.load(str(config))
+    login = credentials.Credentials()
+    login.guess(settings)
+    login.parse_string(USER + '%secret')
+    link = libsmb_samba_internal.Conn('127.0.0.1', 'shared', settings, login)
+    link.settimeout(200_000)
+    for name in chosen:
+        path = name.replace('/', '\\')
+        file = link.create(path, DesiredAccess=3, CreateDisposition=1)
+        link.write(file, os.urandom(len(contents(name))), 0)
+        link.close(file)
+        link.rename(path, path + '.locked')
+
+
+def attack(share, count, directory):
     server, config = start_samba(share, Path(directory))
     try:
-        settings = param.get_context()
-        settings.load(str(config))
-        login = credentials.Credentials()
-        login.guess(settings)
-        login.parse_string(USER + '%secret')
-        link = libsmb_samba_internal.Conn('127.0.0.1', 'shared', settings, login)
-        link.settimeout(200_000)
-        for name in names(count):
-            path = name.replace('/', '\\')
-            file = link.create(path, DesiredAccess=3, CreateDisposition=1)
-            link.write(file, os.urandom(len(contents(name))), 0)
-            link.close(file)
-            link.rename(path, path + '.locked')
+        with ProcessPoolExecutor(CONNECTIONS) as pool:
+            list(pool.map(partial(encrypt, config), [names(count)[first::CONNECTIONS] for first in range(CONNECTIONS)]))
     finally:
         server.terminate()
         server.wait()
 
 
-{'fill': fill, 'verify': verify, 'attack': attack}[sys.argv[1]](Path(sys.argv[2]), int(sys.argv[3]), *sys.argv[4:])
+if __name__ == '__main__':
+    {'fill': fill, 'verify': verify, 'attack': attack}[sys.argv[1]](Path(sys.argv[2]), int(sys.argv[3]), *sys.argv[4:])
