@@ -26,6 +26,7 @@ class ConditionAdviceTest {
     }
 
     @Test
+    @Tag("cluster")
     void files_on_a_cluster() throws Exception {
         run(AdviceTrials.OF_FILES, Kind.CLUSTER);
     }
@@ -41,11 +42,13 @@ class ConditionAdviceTest {
     }
 
     @Test
+    @Tag("cluster")
     void nodes_on_a_cluster() throws Exception {
         run(AdviceTrials.OF_NODES, Kind.CLUSTER);
     }
 
     @Test
+    @Tag("cluster")
     void slots_on_a_cluster() throws Exception {
         run(AdviceTrials.OF_SLOTS, Kind.CLUSTER);
     }
@@ -61,6 +64,7 @@ class ConditionAdviceTest {
     }
 
     @Test
+    @Tag("cluster")
     void disks_on_a_cluster() throws Exception {
         run(AdviceTrials.OF_DISKS, Kind.CLUSTER);
     }
@@ -76,6 +80,7 @@ class ConditionAdviceTest {
     }
 
     @Test
+    @Tag("cluster")
     void time_on_a_cluster() throws Exception {
         run(AdviceTrials.OF_TIME, Kind.CLUSTER);
     }

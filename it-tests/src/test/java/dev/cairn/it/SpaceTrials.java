@@ -2,6 +2,7 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.it.OwnedCluster.Machine;
 import dev.cairn.it.TrialVolume.Kind;
 import dev.cairn.node.status.Condition.Name;
 import java.io.IOException;
@@ -75,7 +76,7 @@ final class SpaceTrials {
         volume.shell("rm -rf notes ballast rest");
         volume.awaitEnd(Name.METADATA_LOW, Name.SNAPSHOT_MISSED);
         volume.run("snapshot schedule --hourly 0 --daily 0 --monthly 0 DIR");
-        volume.shell("ls .snapshots").lines().forEach(name -> volume.run("snapshot delete " + name + " DIR"));
+        Scratch.eventually(() -> assertThat(volume.run("snapshot list --json DIR")).doesNotContain("hourly-"));
     }
 
     static void noRoomToRebuild(TrialVolume volume) throws IOException {
@@ -88,8 +89,16 @@ final class SpaceTrials {
         var advice = volume.await(Name.RESERVE_MISSING);
         volume.follow(advice, "copies --reserve 0");
         volume.awaitEnd(Name.RESERVE_MISSING);
-        volume.follow(advice, "device add", "PATH", volume.newDisk());
+        addDisk(volume, volume.machines().getLast(), advice);
         Scratch.eventually(() -> assertThat(Files.getFileStore(volume.main.mount).getTotalSpace()).isGreaterThan(TrialVolume.DISK_BYTES));
+    }
+
+    private static void addDisk(TrialVolume volume, Machine machine, String advice) throws IOException {
+        if (machine.equals(volume.main)) {
+            volume.follow(advice, "device add", "PATH", volume.newDisk());
+        } else {
+            machine.cairn("device", "add", volume.newDisk(), machine.mount).orFail();
+        }
     }
 
     /// Parity takes half as much room again as a single copy.
@@ -110,13 +119,17 @@ final class SpaceTrials {
         var image = volume.kind == Kind.PAIR ? volume.images.getFirst() : volume.images.getLast();
         volume.shell("truncate -s +256M " + image);
         volume.follow(advice, "resize");
+        volume.others.forEach(other -> other.cairn("resize", other.mount).orFail());
         volume.awaitEnd(Name.NEARLY_FULL);
         if (volume.kind == Kind.PAIR) {
             assertThat(advice).contains("takes a second copy, and so makes no room");
             return;
         }
         fill(volume, 93);
-        volume.follow(volume.await(Name.NEARLY_FULL), "device add", "PATH", volume.newDisk());
+        advice = volume.await(Name.NEARLY_FULL);
+        for (var machine : volume.machines().stream().limit(2).toList()) {
+            addDisk(volume, machine, advice);
+        }
         volume.awaitEnd(Name.NEARLY_FULL);
     }
 }
