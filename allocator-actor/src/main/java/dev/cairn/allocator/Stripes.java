@@ -1,6 +1,7 @@
 package dev.cairn.allocator;
 
 import dev.cairn.block.Extent;
+import dev.cairn.block.StreamWindow;
 import dev.cairn.block.Throughput;
 import java.util.HashMap;
 import java.util.Map;
@@ -12,7 +13,7 @@ import java.util.stream.IntStream;
 /// A stripe is an ordinary extent.
 public final class Stripes {
     /// 4 MiB: longer than a seek on a hard disk, and short enough for the kernel to read several ahead.
-    public static final int BLOCKS = 1024;
+    public static final int BLOCKS = (int) (StreamWindow.STRIPE_BYTES >> 12);
     private static final int CANDIDATES_MAX = 128;
 
     /// A range of data blocks that lies on one set of devices.

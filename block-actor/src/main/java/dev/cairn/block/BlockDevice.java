@@ -36,6 +36,16 @@ public interface BlockDevice extends AutoCloseable {
         return 0;
     }
 
+    /// How many disks are behind this device, and can work at the same time. The call does no I/O.
+    default int disks() {
+        return 1;
+    }
+
+    /// How many of the [#disks] have lately served large reads. A mount reads from its own machine's disks where it can.
+    default int disksBeingRead() {
+        return 1;
+    }
+
     /// As [#read], past this machine's page cache where that is possible. Whole blocks, into aligned memory.
     default void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
         read(byteOffset, into);

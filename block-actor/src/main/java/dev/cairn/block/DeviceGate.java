@@ -25,7 +25,7 @@ import org.slf4j.LoggerFactory;
 public final class DeviceGate implements DeviceAccess {
     private static final Logger LOG = LoggerFactory.getLogger(DeviceGate.class);
     /// A link copies the bytes of each call, so a remote device bounds them.
-    static final long REMOTE_BYTES_MAX = 16 << 20;
+    static final long REMOTE_BYTES_MAX = 32 << 20;
 
     private final String name;
     private final int blockBytes;

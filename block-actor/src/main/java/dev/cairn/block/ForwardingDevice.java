@@ -41,6 +41,16 @@ public abstract class ForwardingDevice implements BlockDevice {
     }
 
     @Override
+    public int disks() {
+        return device.disks();
+    }
+
+    @Override
+    public int disksBeingRead() {
+        return device.disksBeingRead();
+    }
+
+    @Override
     public boolean isRemote() {
         return device.isRemote();
     }

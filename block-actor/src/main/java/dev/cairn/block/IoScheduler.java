@@ -33,8 +33,6 @@ final class IoScheduler {
     private static final int DELAY_PER_FLUSH = 6;
     /// For streams, and again for background work. A quarter of the threads stays free for interactive calls.
     private static final int CALLS_MAX = DeviceQueue.RUNNING_MAX * 3 / 8;
-    /// No hard disk reads 1 GB/s, so a quicker read has come from the page cache, or from a device that needs no short queue.
-    private static final long CACHED_BYTES_PER_NANO = 1;
     /// Each range flush costs a seek and a flush of the disk's cache. Further ones wait, and share the next write-back.
     private static final int OVERTAKING_FLUSHES_MAX = 4;
 
@@ -249,7 +247,7 @@ final class IoScheduler {
             if (!isCached(operation)) {
                 inFlight(operation).bytes -= operation.bytes();
                 if (!isDone || Throttle.isSmallMaintenance(operation)
-                        || (isLocal && operation.bytes() > tookNanos * CACHED_BYTES_PER_NANO)) {
+                        || (isLocal && Throughput.isCached(operation.bytes(), tookNanos))) {
                     throughput.cancelled();
                     readBytes -= operation.bytes();
                 } else {

@@ -15,6 +15,8 @@ public final class Throughput {
     public static final long STALL_NANOS = Duration.ofSeconds(1).toNanos();
     /// The rate is a mean of several windows. A stall counts for no longer, so the rate recovers as quickly.
     private static final long MEMORY_NANOS = 4 * TARGET_DELAY_NANOS;
+    /// No hard disk reads 1 GB/s, so a quicker read has come from the page cache, or from a device that needs no short queue.
+    private static final long CACHED_BYTES_PER_NANO = 1;
 
     private static final class Mean {
         private final double memoryNanos;
@@ -52,6 +54,11 @@ public final class Throughput {
         this.windowBytesMax = windowBytesMax;
     }
 
+    /// Whether a read was too quick for a hard disk.
+    public static boolean isCached(long bytes, long tookNanos) {
+        return bytes > tookNanos * CACHED_BYTES_PER_NANO;
+    }
+
     public void began(long nowNanos) {
         if (active++ == 0) {
             sinceNanos = nowNanos;
@@ -72,11 +79,15 @@ public final class Throughput {
     }
 
     /// What has to be in flight to fill a link. One round trip only sustains the present rate, and the second lets it grow, as in BBR.
-    /// Up to one more call is added, because a window of two calls would otherwise seldom reach the third.
     public long fillBytes(long roundTripNanos) {
         long movedBytes = roundTripNanos == 0 ? 0 : Math.max(steady.bytesIn(Math.min(2 * roundTripNanos, MEMORY_NANOS)),
                 2 * recent.bytesIn(roundTripNanos));
-        return Math.min(movedBytes + Math.min(movedBytes, IoScheduler.TRACK_BYTES), windowBytesMax);
+        return Math.min(withNextCall(movedBytes), windowBytesMax);
+    }
+
+    /// Adds up to one call, because a window of two calls would otherwise seldom reach the third.
+    static long withNextCall(long bytes) {
+        return bytes + Math.min(bytes, IoScheduler.TRACK_BYTES);
     }
 
     /// What the path moves in that time. The first measurements are not extrapolated.

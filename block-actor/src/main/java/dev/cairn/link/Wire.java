@@ -43,8 +43,9 @@ final class Wire {
     static final String TLS = "TLSv1.3";
     /// The first one needs the least time and is as good.
     static final List<String> CIPHERS = List.of("TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384");
-    /// More than this is sent to nobody who does not take it.
-    static final WriteBufferWaterMark UNSENT_MAX = new WriteBufferWaterMark(32 << 20, 64 << 20);
+    /// More than this is sent to nobody who does not take it. Three replicas of the largest window of writes fit in it.
+    static final WriteBufferWaterMark UNSENT_MAX =
+            new WriteBufferWaterMark(32 << 20, Math.clamp(Runtime.getRuntime().maxMemory() / 4, 64 << 20, 256 << 20));
     /// TLS takes a stream in pieces of this size. With Netty's 16 and 64 KiB, a MiB needs 64 buffers to leave and 16 reads to arrive.
     private static final int PIECE_BYTES = 256 << 10;
     private static final int RECEIVE_BYTES_MIN = 64, RECEIVE_BYTES_FIRST = 2048;

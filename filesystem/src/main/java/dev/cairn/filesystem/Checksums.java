@@ -32,7 +32,7 @@ public final class Checksums {
     public static final long NONE = 0;
 
     private static final int BLOCK = Sizes.BLOCK_BYTES;
-    /// Every 16 MiB a stream looks 40 MiB ahead, which is beyond its read-ahead, and then fetches the sums of 256 MiB.
+    /// Every 16 MiB a stream looks 40 MiB ahead, which is beyond the kernel's read-ahead, and then fetches the sums of 256 MiB.
     private static final long PREFETCH_STEP_BLOCKS = 4 << 10;
     private static final long PREFETCH_LEAD_BLOCKS = 10 << 10;
     private static final long PREFETCH_BLOCKS = 64 << 10;

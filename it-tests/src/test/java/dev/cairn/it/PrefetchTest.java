@@ -55,7 +55,8 @@ class PrefetchTest implements Prefetcher.Reader {
     private final MemorySegment buffer = Arena.ofAuto().allocate(1 << 20, BLOCK);
     private SimulatedVolume volume = SimulatedVolume.fresh(1024, 16_384);
     private final VolumeClient client = new VolumeClient(event -> volume.mount.submit(event));
-    private final Prefetcher prefetcher = new Prefetcher(client, "test", meters, Runnable::run, queuedReads::add);
+    private final Prefetcher prefetcher = new Prefetcher(client, "test", meters, Runnable::run, queuedReads::add, queuedReads::add,
+            System::nanoTime);
     private long dir;
     private List<Long> files;
     private long changed;
@@ -74,7 +75,7 @@ class PrefetchTest implements Prefetcher.Reader {
     public void mayWaitForDevice() {}
 
     /// A block that ends with the CRC of its other bytes always has the same CRC.
-    private static byte[] contents(int seed) {
+    static byte[] contents(int seed) {
         var bytes = new byte[BLOCK];
         new SplittableRandom(seed).nextBytes(bytes);
         var crc = new CRC32C();

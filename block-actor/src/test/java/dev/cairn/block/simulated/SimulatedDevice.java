@@ -55,6 +55,8 @@ public final class SimulatedDevice implements BlockDevice {
     public final LongAdder reads = new LongAdder(), readBytes = new LongAdder();
     /// Runs before each read that may wait, and holds up no other call.
     public volatile Runnable beforeRead = () -> {};
+    /// The device only claims it.
+    public volatile long roundTripNanos;
 
     private final String name;
     private final int blockBytes;
@@ -99,6 +101,11 @@ public final class SimulatedDevice implements BlockDevice {
     @Override
     public long blocks() {
         return blocks;
+    }
+
+    @Override
+    public long roundTripNanos() {
+        return roundTripNanos;
     }
 
     @Override

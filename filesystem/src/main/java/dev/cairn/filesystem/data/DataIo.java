@@ -21,15 +21,22 @@ public final class DataIo {
     /// For a block of which the caller's buffer has only a part.
     private static final ThreadLocal<MemorySegment> SCRATCH = ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(BLOCK, BLOCK));
 
+    /// Blocks of a file that are in memory.
+    @FunctionalInterface
+    public interface Fetched {
+        /// @param offset in the file
+        void copyTo(long offset, MemorySegment blocks);
+    }
+
     /// As [#read], if that takes no waiting for the disk.
     /// @return false when it would, or when a block is bad: `into` is undefined, call [#read] from a thread that may wait
     public static boolean tryReadNow(DataPlan plan, MemorySegment into) throws DeviceException {
         return read(plan, into, false, null);
     }
 
-    /// As [#tryReadNow], from a copy of all the file's blocks in place of the device.
-    public static boolean tryReadFrom(MemorySegment fileBlocks, DataPlan plan, MemorySegment into) throws DeviceException {
-        return read(plan, into, false, fileBlocks);
+    /// As [#tryReadNow], from a copy of the plan's blocks in place of the device.
+    public static boolean tryReadFrom(Fetched fetched, DataPlan plan, MemorySegment into) throws DeviceException {
+        return read(plan, into, false, fetched);
     }
 
     /// Whether the device would fetch the neighbours of these blocks ahead.
@@ -43,7 +50,7 @@ public final class DataIo {
         read(plan, into, true, null);
     }
 
-    private static boolean read(DataPlan plan, MemorySegment into, boolean mayWait, MemorySegment fileBlocks) throws DeviceException {
+    private static boolean read(DataPlan plan, MemorySegment into, boolean mayWait, Fetched fetched) throws DeviceException {
         long at = plan.offset;
         for (var mapping : plan.stored) {
             zero(into, at - plan.offset, mapping.first() * BLOCK - plan.offset);
@@ -52,9 +59,9 @@ public final class DataIo {
                 long block = at / BLOCK, done = at - plan.offset;
                 long whole = at % BLOCK != 0 ? 0 : Math.min(mapping.end() - block, (into.byteSize() - done) / BLOCK);
                 var blocks = whole > 0 ? into.asSlice(done, whole * BLOCK) : SCRATCH.get();
-                boolean good = fileBlocks == null ? readBlocks(plan, block, mapping.physicalAt(block), blocks, mayWait)
-                        : firstBad(blocks.copyFrom(fileBlocks.asSlice(block * BLOCK, blocks.byteSize())), plan.sums,
-                                (int) (block - plan.offset / BLOCK)) < 0;
+                if (fetched != null) fetched.copyTo(block * BLOCK, blocks);
+                boolean good = fetched == null ? readBlocks(plan, block, mapping.physicalAt(block), blocks, mayWait)
+                        : firstBad(blocks, plan.sums, (int) (block - plan.offset / BLOCK)) < 0;
                 if (!good) return false;
                 long next = Math.min(plan.end(), block * BLOCK + blocks.byteSize());
                 if (whole == 0) MemorySegment.copy(blocks, at % BLOCK, into, done, next - at);

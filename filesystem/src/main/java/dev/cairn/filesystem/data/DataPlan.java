@@ -176,6 +176,18 @@ public final class DataPlan {
         return stored.size() + pieces.size();
     }
 
+    /// Of a read with stored blocks: where the first one is on the device.
+    public long firstPlace() {
+        return stored.getFirst().place();
+    }
+
+    /// What a read takes from the device.
+    public long storedBytes() {
+        long blocks = 0;
+        for (var mapping : stored) blocks += mapping.count();
+        return blocks * Sizes.BLOCK_BYTES;
+    }
+
     /// For the operation that finishes or abandons a write: see [dev.cairn.transaction.mount.Operation#pin].
     public DataPin pin() {
         return pin;
@@ -187,7 +199,7 @@ public final class DataPlan {
         pin = taken;
     }
 
-    BlockDevice device() {
+    public BlockDevice device() {
         return pin.device();
     }
 

@@ -23,7 +23,14 @@ public record ReadStamp(BlockDevice device, long dataVersion, long bytes, List<M
 
     /// @param later of the same range of the same file
     public boolean isConfirmedBy(DataPlan later) {
-        return stored.equals(later.stored) && device.equals(later.device()) && dataVersion == later.dataVersion && bytes == later.bytes
+        return stored.equals(later.stored) && bytes == later.bytes && isOfSameBlocksAs(later);
+    }
+
+    /// Whether the range that both plans share has kept its blocks and their contents.
+    ///
+    /// @param later with stored blocks of the same file
+    public boolean isOfSameBlocksAs(DataPlan later) {
+        return device.equals(later.device()) && dataVersion == later.dataVersion
                 && ((tenure != null && tenure.equals(later.tenure)) || (extentsSeq != UNCOMMITTED && extentsSeq == later.extentsSeq));
     }
 }

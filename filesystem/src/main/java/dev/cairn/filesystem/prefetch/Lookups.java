@@ -5,7 +5,10 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.client.VolumeClient;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.prefetch.Predictor.Directory;
+import dev.cairn.filesystem.values.Offline;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.mount.Operation.Hold;
@@ -16,8 +19,8 @@ import java.util.function.Function;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 
-/// Reads the metadata for the jobs of a [Predictor]. It looks only under locks that the mount holds anyway, and changes nothing. Its
-/// operations are short, because programs' operations wait meanwhile.
+/// Reads the metadata for the jobs of a [Predictor], and for streams. It looks only under locks that the mount holds anyway, and changes
+/// nothing. Its operations are short, because programs' operations wait meanwhile.
 @NullMarked
 final class Lookups {
     private static final int NAMES_PER_OPERATION = 512;
@@ -38,8 +41,28 @@ final class Lookups {
     }
 
     private <T> T read(Directory directory, Function<ReadTx, T> attempt) {
-        return directory.snapshotNr() == Prefetcher.LIVE ? client.run("prefetch", Hold.READ, null, attempt)
-                : attempt.apply(client.snapshots.open(directory.snapshotNr()));
+        return read(directory.snapshotNr(), attempt);
+    }
+
+    private <T> T read(int snapshotNr, Function<ReadTx, T> attempt) {
+        return snapshotNr == Prefetcher.LIVE ? client.run("prefetch", Hold.READ, null, attempt)
+                : attempt.apply(client.snapshots.open(snapshotNr));
+    }
+
+    /// Returns whether the piece has blocks to fetch. The caller releases the plan in any case.
+    boolean plan(StreamPiece piece, DataPlan plan) {
+        return read(piece.file.snapshotNr(), tx -> {
+            if (tx.tenure(piece.file.ino()) == null) {
+                return false;
+            }
+            try {
+                FileData.planRead(tx, piece.file.ino(), piece.offset, piece.bytes, plan);
+            } catch (Offline _) {
+                // Only a program's own read may recall blocks from a tier.
+                return false;
+            }
+            return plan.segments() > 0 && plan.dataVersion() == piece.file.dataVersion();
+        });
     }
 
     @Nullable FileOrders list(Predictor.ListNames job) {

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
 /// The blocks of one small file, read without a pin. `docs/design/prefetch.md` argues why [#isCurrent] admits no stale byte.
 @NullMarked
 final class PrefetchedFile {
-    /// The kernel's read-ahead serves larger files.
+    /// The kernel's read-ahead and [StreamPrefetcher] serve larger files.
     static final long BYTES_MAX = 1 << 20;
 
     final long ino;
@@ -72,6 +72,10 @@ final class PrefetchedFile {
 
     boolean isSameAs(@Nullable PrefetchedFile other) {
         return other != null && tenure.equals(other.tenure) && dataVersion == other.dataVersion;
+    }
+
+    void copyTo(long offset, MemorySegment into) {
+        into.copyFrom(blocks.asSlice(offset, into.byteSize()));
     }
 
     boolean isPending() {

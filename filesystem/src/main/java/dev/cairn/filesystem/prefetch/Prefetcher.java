@@ -17,12 +17,14 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.concurrent.Executor;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// Carries out programs' reads on one mount, and fetches the files that [Predictor] expects next into a cache. Safe for many threads.
+/// Carries out programs' reads on one mount, and fetches the files that [Predictor] expects next into a cache. It leaves large files to
+/// [StreamPrefetcher]. Safe for many threads.
 @NullMarked
 public final class Prefetcher implements AutoCloseable {
     /// In place of a snapshot's number.
@@ -31,6 +33,8 @@ public final class Prefetcher implements AutoCloseable {
     private static final long CACHE_BYTES_MAX = 16 << 20;
     /// Scattered files need a request each. A client key may have 24 reads at one disk, and programs need some of those.
     private static final int READS_MAX = 16;
+    /// A transfer needs memory of its own, beside that of its piece.
+    private static final int STREAM_READS_MAX = 128;
 
     /// The caller of a read.
     public interface Reader {
@@ -47,6 +51,7 @@ public final class Prefetcher implements AutoCloseable {
     private record Key(int snapshotNr, long ino) {}
 
     private final Lookups lookups;
+    private final StreamPrefetcher streams;
     private final Executor jobs;
     private final Executor reads;
     private final MeterRegistry registry;
@@ -54,6 +59,7 @@ public final class Prefetcher implements AutoCloseable {
     private final Counter fetchedBytes;
     private final Counter usedBytes;
     private final Gauge cached;
+    private final Gauge heldForStreams;
     private volatile boolean isClosed;
     // The rest is guarded by this object.
     private final Predictor predictor = new Predictor();
@@ -63,10 +69,12 @@ public final class Prefetcher implements AutoCloseable {
 
     /// @param mount the mount point, for metrics
     public Prefetcher(VolumeClient client, String mount, MeterRegistry registry) {
-        this(client, mount, registry, Threads.pool("cairn-prefetch-plan", 1), Threads.pool("cairn-prefetch", READS_MAX));
+        this(client, mount, registry, Threads.pool("cairn-prefetch-plan", 1), Threads.pool("cairn-prefetch", READS_MAX),
+                Threads.pool("cairn-prefetch-stream", STREAM_READS_MAX), System::nanoTime);
     }
 
-    public Prefetcher(VolumeClient client, String mount, MeterRegistry registry, Executor jobs, Executor reads) {
+    public Prefetcher(VolumeClient client, String mount, MeterRegistry registry, Executor jobs, Executor reads, Executor streamReads,
+            LongSupplier clockNanos) {
         lookups = new Lookups(client);
         this.jobs = jobs;
         this.reads = reads;
@@ -79,6 +87,10 @@ public final class Prefetcher implements AutoCloseable {
                 .description("Prefetched blocks that programs have read").register(registry);
         cached = Gauge.builder("cairn_prefetch_cache_bytes", this, Prefetcher::cacheBytes).tag("mount", mount)
                 .description("Heap for prefetched files that have not been read yet, at most 16 MiB").register(registry);
+        streams = new StreamPrefetcher(lookups, streamReads, clockNanos, fetchedBytes, usedBytes);
+        heldForStreams = Gauge.builder("cairn_prefetch_stream_bytes", streams, StreamPrefetcher::heldBytes).tag("mount", mount)
+                .description("Memory for what is read ahead in large files, at most 128 MiB and an eighth of the heap's size")
+                .register(registry);
     }
 
     private synchronized long cacheBytes() {
@@ -89,10 +101,13 @@ public final class Prefetcher implements AutoCloseable {
     ///
     /// @param snapshotNr of the snapshot in which the read was planned, or [#LIVE]
     public void read(int snapshotNr, DataPlan plan, MemorySegment into, Reader reader) throws DeviceException {
-        boolean isSmall = plan.fileBytes() <= PrefetchedFile.BYTES_MAX;
+        if (plan.fileBytes() > PrefetchedFile.BYTES_MAX) {
+            readLarge(snapshotNr, plan, into, reader);
+            return;
+        }
         var key = new Key(snapshotNr, plan.ino());
-        var file = isSmall ? current(key, plan) : null;
-        if (file == null && (isSmall || reader.prefersNotToWait()) && DataIo.tryReadNow(plan, into)) {
+        var file = current(key, plan);
+        if (file == null && DataIo.tryReadNow(plan, into)) {
             return;
         }
         if (file == null || file.isPending()) {
@@ -104,14 +119,24 @@ public final class Prefetcher implements AutoCloseable {
         if (file != null && file.isPending()) {
             reader.mayWaitForDevice();
         }
-        boolean isServed = file != null && file.await() && DataIo.tryReadFrom(file.blocks, plan, into);
+        boolean isServed = file != null && file.await() && DataIo.tryReadFrom(file::copyTo, plan, into);
         if (!isServed) {
             reader.mayWaitForDevice();
             DataIo.read(plan, into);
         }
-        if (isSmall) {
-            endRead(key, plan, file, isServed);
+        endRead(key, plan, file, isServed);
+    }
+
+    private void readLarge(int snapshotNr, DataPlan plan, MemorySegment into, Reader reader) throws DeviceException {
+        if (plan.offset() == 0 && plan.home() != 0 && DataIo.acceptsSpeculativeReads(plan)) {
+            if (reader.prefersNotToWait() && DataIo.tryReadNow(plan, into)) {
+                return;
+            }
+            // A large file among small ones does not end the walk through their directory.
+            reader.mayWaitForDevice();
+            beginFile(new Key(snapshotNr, plan.ino()), plan, reader.thread());
         }
+        streams.read(snapshotNr, plan, into, reader);
     }
 
     private synchronized @Nullable PrefetchedFile current(Key key, DataPlan plan) {
@@ -244,6 +269,8 @@ public final class Prefetcher implements AutoCloseable {
     @Override
     public void close() {
         isClosed = true;
+        streams.close();
         registry.remove(cached);
+        registry.remove(heldForStreams);
     }
 }

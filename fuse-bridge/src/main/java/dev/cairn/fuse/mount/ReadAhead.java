@@ -15,7 +15,8 @@ final class ReadAhead {
     private static final long KIB_MIN = 2 * (InitNegotiation.READ_BYTES_MAX >> 10);
     /// Where the device is another node's: its disk, both ends of the link and the mount all have a request to work on.
     private static final long KIB_SERVED = 4 << 10;
-    /// Two stripes. The kernel has up to two windows under way, so one stream keeps up to four disks busy.
+    /// Two stripes. The kernel has up to two windows under way, which keep up to four disks busy. The mount fetches the rest of a
+    /// [dev.cairn.block.StreamWindow] itself, because the kernel reads as much around each mapped page.
     private static final long KIB_STRIPED = 8 << 10;
     /// More is memory that other files could use.
     private static final long KIB_MAX = 16 << 10;

@@ -283,6 +283,7 @@ public final class ChunkIo {
         if (!abandonable && caller instanceof ParkedThread) {
             try {
                 device.call(call);
+                noteStreamRead(device, transfer);
                 return CompletableFuture.completedFuture(null);
             } catch (DeviceException e) {
                 return CompletableFuture.failedFuture(e);
@@ -296,10 +297,22 @@ public final class ChunkIo {
                     && !write.durable()) {
                 writeLatencies.record(transfer.device.getNr(), nowNanos() - beganNanos);
                 streamRoundTripNanos = device.open(user).roundTripNanos();
+            } else if (failure == null) {
+                noteStreamRead(device, transfer);
             }
             transfer.memory.close();
             caller.wake();
         });
         return reply;
+    }
+
+    /// A stream that reads from near and far disks in turn has to fill the link to the far ones.
+    private void noteStreamRead(DeviceAccess device, Transfer transfer) {
+        if (transfer.operation instanceof DeviceOperation.Read read && read.priority() == IoPriority.STREAM) {
+            long nanos = device.open(user).roundTripNanos();
+            if (nanos > 0) {
+                streamRoundTripNanos = nanos;
+            }
+        }
     }
 }

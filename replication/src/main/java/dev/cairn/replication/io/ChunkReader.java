@@ -74,6 +74,10 @@ final class ChunkReader {
         return targets;
     }
 
+    int disksOfStreams() {
+        return Math.max(1, balance.disksInUse());
+    }
+
     private boolean isStream(Route route) {
         return space == Role.DATA && route.bytes() >= Disk.STREAM_READ_BYTES;
     }

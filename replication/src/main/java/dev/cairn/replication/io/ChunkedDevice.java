@@ -112,10 +112,20 @@ public final class ChunkedDevice implements BlockDevice {
         return pair != null ? pair.blocks() : io.chunks().look(map -> map.end(space));
     }
 
-    /// {@inheritDoc} It is that of the copy which has answered a stream's write last, and so mostly that of the farthest one.
+    /// {@inheritDoc} It is that of the copy which has answered a stream last, and so mostly that of the farthest one.
     @Override
     public long roundTripNanos() {
         return io.streamRoundTripNanos;
+    }
+
+    @Override
+    public int disks() {
+        return io.chunks().look(map -> map.hasOwnedDevices() ? map.devices().size() : 1);
+    }
+
+    @Override
+    public int disksBeingRead() {
+        return reader.disksOfStreams();
     }
 
     /// {@inheritDoc} Any owned device may be out, and a call then waits for it.

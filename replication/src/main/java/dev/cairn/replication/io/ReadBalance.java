@@ -15,9 +15,16 @@ final class ReadBalance {
     /// A stripe keeps its copies for so many others, because their disks' heads and caches are there.
     private static final int REMEMBERED_STRIPES = 4096;
     private static final double DECAY = 0.85;
+    /// What is left of a stripe's load after a window of others.
+    private static final double IN_USE_LOAD = Math.pow(DECAY, 32);
 
     private final SequencedMap<Long, List<Copy>> chosen = new LinkedHashMap<>();
     private final Map<Integer, Double> loads = new HashMap<>();
+
+    /// The disks that have had one of the latest stripes.
+    synchronized int disksInUse() {
+        return (int) loads.values().stream().filter(load -> load > IN_USE_LOAD).count();
+    }
 
     /// Orders the targets that cost the same. The reader asks the first k.
     ///

@@ -50,8 +50,7 @@ final class WriteBehind extends ForwardingDevice {
         super(device);
         this.clockNanos = clockNanos;
         this.writer = writer;
-        buffer = new WriteBuffer(device.blockBytes(), byteOffset -> device.sectorBlocks(byteOffset) > 1,
-                Runtime.getRuntime().maxMemory());
+        buffer = new WriteBuffer(device.blockBytes(), device::sectorBlocks, Runtime.getRuntime().maxMemory());
     }
 
     @Override
@@ -131,9 +130,10 @@ final class WriteBehind extends ForwardingDevice {
         if (failure != null) {
             LOG.warn("{}: a write of {} bytes has failed; the next commit tries it again: {}", name(), batch.bytes, failure.toString());
         }
+        int disks = device.disks();
         lock.lock();
         try {
-            buffer.setRoundTripNanos(device.roundTripNanos());
+            buffer.setPath(disks, device.roundTripNanos());
             // Nothing is lost, so a commit that meets this failure is tried again.
             buffer.ended(batch, failure == null ? null : new UnreachableException(
                     "an earlier write has failed, and is kept for another try: " + failure.getMessage(), failure), clockNanos.getAsLong());

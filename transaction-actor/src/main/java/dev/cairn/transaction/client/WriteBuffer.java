@@ -2,12 +2,13 @@ package dev.cairn.transaction.client;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.IoPriority;
+import dev.cairn.block.StreamWindow;
 import dev.cairn.block.Throughput;
 import dev.cairn.replication.io.TransferMemory;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayDeque;
 import java.util.List;
-import java.util.function.LongPredicate;
+import java.util.function.LongToIntFunction;
 import java.util.function.Predicate;
 import org.jspecify.annotations.NullMarked;
 import org.jspecify.annotations.Nullable;
@@ -19,14 +20,10 @@ final class WriteBuffer {
     static final int BUFFER_BYTES = 12 << 20;
 
     private static final int BATCH_BYTES_MAX = 1 << 20;
-    /// Three of the kernel's writes, and their unaligned ends.
-    private static final int WINDOW_BYTES_MIN = 1600 << 10;
-    /// The rest of the buffer is for the write that crosses this bound, and for small writes.
-    private static final int WINDOW_BYTES_MAX = 8 << 20;
-    /// For a long round trip the window grows up to this, and the buffer with it. The link to one disk takes no more.
-    private static final int FILL_BYTES_MAX = 16 << 20;
-    /// Each replica's frames need as much again.
-    private static final int FILL_PART_OF_MEMORY = 16;
+    /// The rest of the buffer is for the write that crosses this bound, and for small writes. A larger window makes the buffer grow.
+    private static final long WINDOW_BYTES_USUAL = StreamWindow.NEAR_BYTES;
+    /// Each stripe is written to at least so many disks, and takes so many frames.
+    private static final int COPIES = 2;
     /// Fewer queued bytes, in at most so many batches, wait for more bytes or for the flush.
     private static final int LARGE_BATCH_BYTES = 256 << 10;
     private static final int OPEN_BATCHES_MAX = 8;
@@ -38,7 +35,7 @@ final class WriteBuffer {
     private static final int BATCHES_MAX = 256;
     /// While so many are in flight, the next batch grows. A call that waits for batches begins all of them.
     private static final int RUNNING_MAX = 4;
-    /// A larger batch does not wait for those, if the link has room for it.
+    /// A larger batch does not wait for those, if the window has room for it. Nor does a stripe's end that a later batch has passed.
     private static final int GROWN_BATCH_BYTES = BATCH_BYTES_MAX / 2;
     /// A batch gets room for so many times its bytes.
     private static final int GROWTH = 8;
@@ -56,7 +53,9 @@ final class WriteBuffer {
         private long sinceNanos;
         /// The batch ends at a place where a stream may be cut.
         private boolean mayLeave;
-        private boolean hasParity;
+        /// The disks among which parity divides each block, or 1.
+        private int k;
+        private boolean beginsStripe;
 
         private Batch(long nr, long byteOffset) {
             this.nr = nr;
@@ -68,7 +67,7 @@ final class WriteBuffer {
         }
 
         private boolean isHeld() {
-            return state == State.QUEUED && hasParity && !mayLeave;
+            return state == State.QUEUED && k > 1 && !mayLeave;
         }
 
         private long capacityBytes() {
@@ -77,34 +76,42 @@ final class WriteBuffer {
     }
 
     private final int blockBytes;
-    private final LongPredicate hasParityAt;
-    private final Throughput throughput;
+    private final LongToIntFunction sectorBlocks;
+    private final StreamWindow window;
+    private final StripeWaits stripeWaits = new StripeWaits();
     /// Those that are not written yet, the oldest first.
     private final ArrayDeque<Batch> batches = new ArrayDeque<>();
     private long allocatedBytes;
+    private int disks = 1;
     private long roundTripNanos;
     private long lastNr;
+    private long lastBegunNr;
     private int running;
     private boolean closed;
 
-    WriteBuffer(int blockBytes, LongPredicate hasParityAt, long directMemoryBytes) {
-        throughput = new Throughput(WINDOW_BYTES_MIN,
-                Math.clamp(directMemoryBytes / FILL_PART_OF_MEMORY, WINDOW_BYTES_MAX, FILL_BYTES_MAX));
+    /// @param sectorBlocks see [dev.cairn.block.BlockDevice#sectorBlocks]
+    WriteBuffer(int blockBytes, LongToIntFunction sectorBlocks, long directMemoryBytes) {
+        window = new StreamWindow(directMemoryBytes, COPIES);
         this.blockBytes = blockBytes;
-        this.hasParityAt = hasParityAt;
+        this.sectorBlocks = sectorBlocks;
     }
 
-    void setRoundTripNanos(long nanos) {
-        roundTripNanos = nanos;
+    void setPath(int diskCount, long linkRoundTripNanos) {
+        disks = diskCount;
+        roundTripNanos = linkRoundTripNanos;
+    }
+
+    private StreamWindow.Path path() {
+        return new StreamWindow.Path(Math.max(1, disks / COPIES), roundTripNanos, stripeWaits.stripeNanos());
     }
 
     private long fillBytes() {
-        return throughput.fillBytes(roundTripNanos);
+        return window.fillBytes(path());
     }
 
     /// The memory that the window and the buffer get beyond their usual bounds.
     private long extraBytes() {
-        return Math.max(0, fillBytes() - WINDOW_BYTES_MAX);
+        return Math.max(0, fillBytes() - WINDOW_BYTES_USUAL);
     }
 
     /// 0 if the write need not wait; otherwise the time after which all running batches count as stalled.
@@ -120,9 +127,7 @@ final class WriteBuffer {
             waitNanos = Math.max(waitNanos, leftNanos);
             bytes += leftNanos < 0 || batch.isHeld() ? 0 : batch.bytes;
         }
-        // Half a window keeps the links busy, and a commit has to wait for the disks too.
-        long windowBytes = Math.min(throughput.windowBytes(Throughput.TARGET_DELAY_NANOS / 2), WINDOW_BYTES_MAX);
-        return bytes > Math.max(windowBytes, fillBytes()) || allocatedBytes >= WINDOW_BYTES_MAX + extraBytes() ? waitNanos : 0;
+        return bytes > window.bytes(path()) || allocatedBytes >= WINDOW_BYTES_USUAL + extraBytes() ? waitNanos : 0;
     }
 
     /// Returns how many bytes the buffer has taken. No batch may overlap them.
@@ -153,7 +158,7 @@ final class WriteBuffer {
         batch.bytes += bytes;
         batch.mayLeave = mayLeave;
         if (batch.nr > lastNr) {
-            batch.hasParity = hasParityAt.test(byteOffset);
+            batch.k = sectorBlocks.applyAsInt(byteOffset);
             batches.add(batch);
             lastNr = batch.nr;
             if (before != null) {
@@ -200,7 +205,8 @@ final class WriteBuffer {
         }
         if (running >= RUNNING_MAX) {
             return running >= fillBytes() / GROWN_BATCH_BYTES ? null
-                    : first(batch -> batch.state == State.QUEUED && batch.mayLeave && batch.bytes > GROWN_BATCH_BYTES);
+                    : first(batch -> batch.state == State.QUEUED && batch.mayLeave
+                            && (batch.bytes > GROWN_BATCH_BYTES || batch.nr < lastBegunNr));
         }
         long readyBytes = 0;
         long heldBytes = 0;
@@ -217,7 +223,9 @@ final class WriteBuffer {
     void began(Batch batch, long nowNanos) {
         batch.state = State.RUNNING;
         batch.sinceNanos = nowNanos;
-        throughput.began(nowNanos);
+        lastBegunNr = Math.max(lastBegunNr, batch.nr);
+        batch.beginsStripe = batch.bytes >= LARGE_BATCH_BYTES && stripeWaits.begin(batch.byteOffset, batch.bytes, batch.k);
+        window.throughput().began(nowNanos);
         running++;
     }
 
@@ -226,10 +234,14 @@ final class WriteBuffer {
         batch.state = failure == null ? State.DONE : State.FAILED;
         batch.failure = failure;
         if (failure == null) {
-            throughput.ended(batch.bytes, nowNanos);
+            window.throughput().ended(batch.bytes, nowNanos);
+            if (batch.bytes >= LARGE_BATCH_BYTES) {
+                long waitedNanos = Math.clamp(nowNanos - batch.sinceNanos - roundTripNanos, 0, Throughput.STALL_NANOS);
+                stripeWaits.ended(batch.beginsStripe, batch.k, waitedNanos);
+            }
             batches.remove(batch);
         } else {
-            throughput.cancelled();
+            window.throughput().cancelled();
         }
         if (failure == null || closed) {
             replaceMemory(batch, TransferMemory.NONE);

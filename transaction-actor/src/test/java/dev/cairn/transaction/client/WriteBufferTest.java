@@ -12,15 +12,17 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/// A program that never rests writes through the buffer to a link that serves in order.
+/// A program that never rests writes through the buffer to a link that serves in order. Its stripes visit the pairs of disks in turn.
 class WriteBufferTest {
     private static final long MILLISECOND = 1_000_000;
     private static final long MIB = 1 << 20;
+    private static final long STRIPE_BYTES = 4 * MIB;
+    private static final long PAIR_BYTES = 1L << 41;
     private static final MemorySegment PIECE = MemorySegment.ofArray(new byte[512 << 10]);
 
     private record Answer(long atNanos, Batch batch) {}
 
-    private final WriteBuffer buffer = new WriteBuffer(4096, _ -> false, 1024 * MIB);
+    private final WriteBuffer buffer = new WriteBuffer(4096, _ -> 1, 1024 * MIB);
     private final PriorityQueue<Answer> answers = new PriorityQueue<>(Comparator.comparingLong(Answer::atNanos));
     private double nanosPerByte = 8;
     private long roundTripNanos = MILLISECOND;
@@ -28,10 +30,19 @@ class WriteBufferTest {
     private long stallNanos;
     private long nowNanos;
     private long busyUntilNanos;
+    private long writtenBytes;
+    private int pairs = 1;
+    /// Without it, the disks take no time.
+    private double diskNanosPerByte;
+    /// Each stripe finds so much work of other machines at its disks.
+    private long othersNanos;
+    private final long[] pairBusyUntilNanos = new long[64];
     private long byteOffset;
     private long longestWaitNanos;
     /// What a commit would have to wait for.
     private long longestDrainNanos;
+    private long longestDiskWaitNanos;
+    private long mostBufferedBytes;
 
     @AfterEach
     void freeMemory() {
@@ -42,13 +53,18 @@ class WriteBufferTest {
     /// Returns the part of the link's speed that the program has got.
     private double stream(long bytes) {
         long beganNanos = Math.max(nowNanos, busyUntilNanos);
-        buffer.setRoundTripNanos(roundTripNanos);
+        buffer.setPath(2 * pairs, roundTripNanos);
         longestWaitNanos = 0;
         longestDrainNanos = 0;
-        for (long end = byteOffset + bytes; byteOffset < end; byteOffset += PIECE.byteSize()) {
+        longestDiskWaitNanos = 0;
+        mostBufferedBytes = 0;
+        for (long end = writtenBytes + bytes; writtenBytes < end; writtenBytes += PIECE.byteSize()) {
+            long stripe = writtenBytes / STRIPE_BYTES;
+            byteOffset = stripe % pairs * PAIR_BYTES + stripe / pairs * STRIPE_BYTES + writtenBytes % STRIPE_BYTES;
             awaitWindow();
             assertThat(buffer.add(byteOffset, PIECE)).isEqualTo(PIECE.byteSize());
             sendDue();
+            mostBufferedBytes = Math.max(mostBufferedBytes, buffer.all(_ -> true).stream().mapToLong(batch -> batch.bytes).sum());
             long queuedBytes = buffer.all(batch -> batch.state == WriteBuffer.State.QUEUED).stream().mapToLong(batch -> batch.bytes).sum();
             longestDrainNanos = Math.max(longestDrainNanos, busyUntilNanos - nowNanos + transferNanos(queuedBytes));
         }
@@ -71,9 +87,18 @@ class WriteBufferTest {
         for (var batch = buffer.due(); batch != null; batch = buffer.due()) {
             buffer.began(batch, nowNanos);
             busyUntilNanos = Math.max(busyUntilNanos, nowNanos) + transferNanos(batch.bytes);
-            answers.add(new Answer(busyUntilNanos + roundTripNanos + stallNanos, batch));
+            answers.add(new Answer(takenByDisksNanos(batch) + roundTripNanos + stallNanos, batch));
             stallNanos = 0;
         }
+    }
+
+    /// A write ends in the page cache as soon as its disks have begun the one before.
+    private long takenByDisksNanos(Batch batch) {
+        int pair = (int) (batch.byteOffset / PAIR_BYTES);
+        long takenNanos = Math.max(pairBusyUntilNanos[pair], busyUntilNanos) + (batch.byteOffset % STRIPE_BYTES == 0 ? othersNanos : 0);
+        pairBusyUntilNanos[pair] = takenNanos + (long) ((double) batch.bytes * diskNanosPerByte);
+        longestDiskWaitNanos = Math.max(longestDiskWaitNanos, takenNanos - nowNanos);
+        return takenNanos;
     }
 
     private long transferNanos(long bytes) {
@@ -99,6 +124,48 @@ class WriteBufferTest {
 
         assertThat(stream(64 * MIB)).isGreaterThan(0.9);
         assertThat(longestDrainNanos).isLessThan(140 * MILLISECOND + transferNanos(MIB));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"3, 15", "9, 15", "9, 50", "3, 150", "9, 250"})
+    void a_stream_keeps_all_disks_busy_and_a_commit_waits_for_two_stripes_at_most(int pairCount, int megabytesPerSecond) {
+        nanosPerByte = 0.05;
+        roundTripNanos = 0;
+        pairs = pairCount;
+        diskNanosPerByte = 1e3 / megabytesPerSecond;
+        stream(256 * MIB);
+        long beganNanos = nowNanos;
+
+        stream(512 * MIB);
+
+        assertThat(512 * MIB * diskNanosPerByte / pairs / (double) (nowNanos - beganNanos)).isGreaterThan(0.8);
+        assertThat(longestDiskWaitNanos).isLessThanOrEqualTo((long) (2 * STRIPE_BYTES * diskNanosPerByte));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"100", "1000", "10000"})
+    void many_disks_behind_one_link_get_no_longer_queue_than_two(int megabitsPerSecond) {
+        nanosPerByte = 8e3 / megabitsPerSecond;
+        stream(128 * MIB);
+        long withTwoNanos = longestDrainNanos;
+        pairs = 9;
+
+        stream(128 * MIB);
+
+        assertThat(longestDrainNanos).isLessThanOrEqualTo(withTwoNanos);
+    }
+
+    @Test
+    void disks_that_others_keep_busy_get_no_larger_window() {
+        nanosPerByte = 0.05;
+        pairs = 9;
+        diskNanosPerByte = 20;
+        othersNanos = 200 * MILLISECOND;
+        stream(64 * MIB);
+
+        stream(128 * MIB);
+
+        assertThat(mostBufferedBytes).isLessThanOrEqualTo(3 * MIB);
     }
 
     @Test
@@ -135,10 +202,10 @@ class WriteBufferTest {
         nanosPerByte = 0.1;
         roundTripNanos = 100 * MILLISECOND;
 
-        stream(256 * MIB);
+        stream(512 * MIB);
 
         assertThat(buffer.all(_ -> true).stream().mapToLong(batch -> batch.memory.segment().byteSize()).sum())
-                .isBetween(12 * MIB, 17 * MIB);
+                .isBetween(60 * MIB, 65 * MIB);
     }
 
     @Test
