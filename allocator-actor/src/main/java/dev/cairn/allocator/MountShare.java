@@ -26,6 +26,8 @@ public final class MountShare {
     /// others that are: it is given a place with room to go on, 1 MiB at least. Two files that are streamed at once so
     /// come to lie apart, in a few long extents each, where the nearest free blocks would make them alternate.
     private static final int STREAM_BLOCKS = 8, STREAM_ROOM = 256;
+    /// A fallocate of over 128 GiB gets longer stripes. One of 100 TiB would otherwise make 26 million extents, and take many minutes.
+    private static final int BULK_STRIPES = 32 << 10;
     /// So many files have room at the same time, however little is in hand; room that others have used longer ago gives way.
     /// Without, files that are written faster than refills come would alternate block by block until the next one.
     private static final int ROOMS_AT_LEAST = 32;
@@ -146,20 +148,22 @@ public final class MountShare {
     // ---- data
 
     /// Up to `count` consecutive blocks: those from `goal` on when they are in hand, else near it (0: anywhere), or of a
-    /// stream far from it. Null when nothing is in hand.
+    /// stream far from it. Null when nothing is in hand. A stream and a large `count` get their [Stripes] one by one.
     ///
     /// For a file that has more to come, up to `room` blocks behind them, and when they are in a new place up to `lead` before them,
     /// are kept from other files as long as there is enough for these.
     public Extent reserveData(long count, long goal, long lead, long room) {
         goal = pastSlack(goal);
         if (lead > 0 && lead + room <= roomMax()) return reserveWithRoom(count, goal, lead, room);
-        if (room >= Stripes.BLOCKS && goal > 0 && roomMax() >= 2 * Stripes.BLOCKS && stripes.applyAt(goal - 1)) {
+        boolean isStream = room >= Stripes.BLOCKS && goal > 0, isBulk = count >= Stripes.BLOCKS && lead + room == 0;
+        if ((isStream || isBulk) && roomMax() >= 2 * Stripes.BLOCKS && (goal == 0 || stripes.applyAt(goal - 1))) {
             if (roomAhead.has(goal)) return reserveWithRoom(count, goal, 0, 0);
             long start = roundUp(stripes.next(data));
             // A stripe ends where readers may change the copy. A larger preallocation makes it longer, and so do fragments.
             long lengthMin = Math.clamp(roomMax() / 4, Stripes.BLOCKS, Stripes.BLOCKS * sectorBlocks.applyAsInt(start));
-            long length = Math.max(lengthMin, Math.min(room, roomMax()) / 2);
+            long length = Math.max(lengthMin, isBulk ? count / BULK_STRIPES : Math.min(room, roomMax()) / 2);
             long end = (start + length + Stripes.BLOCKS / 2) / Stripes.BLOCKS * Stripes.BLOCKS;
+            if (start > 0 && isBulk) return reserveWithRoom(Math.min(count, end - start), start, 0, 0);
             if (start > 0) return reserveWithRoom(count, start, 0, Math.max(0, end - start - count));
         }
         long most = Math.max(roomMax() - roomAhead.blocks(), roomMax() / ROOMS_AT_LEAST);

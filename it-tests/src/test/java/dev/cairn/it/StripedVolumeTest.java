@@ -10,6 +10,9 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
@@ -35,6 +38,37 @@ class StripedVolumeTest {
         try (var image = new RandomAccessFile(disk.toFile(), "rwd")) {
             image.seek(byteOffset);
             image.write(new byte[bytes]);
+        }
+    }
+
+    /// Each part of 16 MiB has to lie on more than one pair of disks, apart from the first, in which a stream has yet to show.
+    private static void assertStriped(Machine machine, String file) {
+        var devicesByPart = new TreeMap<Long, Set<String>>();
+        var lines = machine.cairn("fiemap", machine.mount.resolve(file)).orFail().out().lines().skip(1).toList();
+        for (var line : lines) {
+            var devices = devicesByPart.computeIfAbsent(Long.parseLong(line.split(" +", -1)[1]) / 4096, _ -> new TreeSet<>());
+            Pattern.compile("(\\d+):\\d+").matcher(line).results().forEach(place -> devices.add(place.group(1)));
+        }
+        assertThat(devicesByPart.tailMap(1L).values()).as(String.join("\n", lines)).hasSize(3).allMatch(devices -> devices.size() > 2);
+        assertThat(lines).hasSizeLessThan(32);
+    }
+
+    @Test
+    void filesThatAreAllocatedFirstOrWrittenOutOfOrderAreStripedToo() throws IOException {
+        try (var cluster = new OwnedCluster()) {
+            var a = cluster.machine("a");
+            a.found("--device", a.disk("0", 8 * DISK_BYTES), "--device", a.disk("2", 8 * DISK_BYTES),
+                    "--device", a.disk("3", 8 * DISK_BYTES), "--device", a.disk("4", 8 * DISK_BYTES));
+            // The mount may have got its first blocks before all disks were in.
+            shell(a, "fallocate -l 2G reserved; sync reserved");
+            shell(a, "for n in $(seq 0 63); do dd if=/dev/urandom of=swapped bs=1M count=1 seek=$((n ^ 1)) conv=notrunc status=none; done");
+            shell(a, "fallocate -l 64M allocated; dd if=swapped of=allocated bs=1M conv=notrunc,fsync status=none");
+
+            assertStriped(a, "swapped");
+            assertStriped(a, "allocated");
+            assertThat(shell(a, "stat -c %b swapped allocated")).isEqualTo("131072\n131072\n");
+            assertThat(shell(a, "dd if=allocated bs=1M iflag=direct status=none | cksum"))
+                    .isEqualTo(shell(a, "dd if=swapped bs=1M iflag=direct status=none | cksum"));
         }
     }
 

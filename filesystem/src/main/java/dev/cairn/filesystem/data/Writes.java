@@ -229,8 +229,7 @@ public final class Writes {
     /// Returns the block up to which there is a place.
     private static long placeBlocks(Tx tx, Inode inode, DataPlan plan, long from, long end, Preallocation preallocation) {
         // New blocks continue the extent before them.
-        long look = preallocation.contigOnly() ? from - 1 : from - from % Math.max(1, preallocation.blocks()) - 1;
-        var walk = new Extents.Walk(tx, inode, Math.max(0, look));
+        var walk = new Extents.Walk(tx, inode, Math.max(0, preallocation.lookFrom(from, end)));
         Mapping before = null;
         Mapping mapping = walk.next();
         while (mapping != null && mapping.end() <= from) {

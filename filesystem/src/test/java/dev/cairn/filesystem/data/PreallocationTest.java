@@ -27,6 +27,27 @@ class PreallocationTest {
     }
 
     @Test
+    void large_writes_close_together_are_a_stream_in_any_order() {
+        var usual = Preallocation.DEFAULT;
+        var before = mapped(4000, 1000, 90_000);
+        assertThat(usual.of(5000, before, 5256, 5512, null)).as("early").isEqualTo(new Wish(91_256, 0, 2048));
+        assertThat(usual.of(5256, before, 5000, 5256, mapped(5256, 256, 91_256))).as("late").isEqualTo(new Wish(91_000, 0, 0));
+        assertThat(usual.of(3000, before, 5000, 5016, null)).as("in order, behind a hole").isEqualTo(new Wish(91_000, 0, 2048));
+        assertThat(usual.of(5000, before, 5010, 5266, null)).as("behind a small hole").isEqualTo(new Wish(91_000, 0, 2048));
+        assertThat(usual.lookFrom(6024, 6280)).isLessThan(before.end());
+    }
+
+    @Test
+    void scattered_writes_get_no_room() {
+        var usual = Preallocation.DEFAULT;
+        assertThat(usual.of(5000, mapped(4000, 1000, 90_000), 6025, 6281, null)).isEqualTo(new Wish(0, 0, 0));
+        assertThat(usual.of(5000, mapped(4000, 1000, 90_000), 5256, 5257, null)).isEqualTo(new Wish(0, 0, 0));
+        assertThat(usual.of(3000, mapped(4999, 1, 90_000), 5000, 5001, null)).isEqualTo(new Wish(90_001, 0, 0));
+        assertThat(new Preallocation(0, true).of(5000, mapped(4000, 1000, 90_000), 5256, 5512, null)).isEqualTo(new Wish(0, 0, 0));
+        assertThat(usual.lookFrom(5256, 5257)).isEqualTo(5255);
+    }
+
+    @Test
     void a_region_is_one_place_whatever_comes_first() {
         assertThat(REGIONS.of(0, null, 0, 1, null)).isEqualTo(new Wish(0, 0, 0));
         assertThat(REGIONS.of(0, null, 74, 76, null)).isEqualTo(new Wish(0, 10, 20));

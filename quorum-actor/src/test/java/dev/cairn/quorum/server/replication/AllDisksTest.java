@@ -18,6 +18,7 @@ import dev.cairn.proto.VolumeDevice.Medium;
 import dev.cairn.replication.io.WriteLatencies;
 import dev.cairn.replication.map.ShareLocality;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -61,8 +62,7 @@ class AllDisksTest {
 
     private static Map<Integer, Integer> streamedMibByDevice(String machines, WriteLatencies latencies) {
         var volume = volume(16_000 * GIB, machines);
-        var share = new MountShare(new Stripes(volume.map::stripedChunkAt, latencies::meanNanos), _ -> 1);
-        share.take(new AllocatorEffect.Supply(List.of(), volume.draft.dataChoice.choose(PlacedVolume.RID, 0, 512), share.terms(), false));
+        var share = refilledShare(volume, latencies);
         var mibByDevice = new TreeMap<Integer, Integer>();
         long goal = 0;
         int extents = 0;
@@ -74,6 +74,50 @@ class AllDisksTest {
         }
         assertThat(extents).isLessThan(64);
         return mibByDevice;
+    }
+
+    /// Reserves as `fallocate` does, and returns the extents.
+    private static List<Extent> allocate(MountShare share, long blocks, long wantedBlocks) {
+        var extents = new ArrayList<Extent>();
+        for (long done = 0; done < blocks; done += extents.getLast().count()) {
+            extents.add(share.reserveData(wantedBlocks - done, extents.isEmpty() ? 0 : extents.getLast().end(), 0, 0));
+        }
+        return extents;
+    }
+
+    private static MountShare refilledShare(PlacedVolume volume, WriteLatencies latencies) {
+        var share = new MountShare(new Stripes(volume.map::stripedChunkAt, latencies::meanNanos), _ -> 1);
+        share.take(new AllocatorEffect.Supply(List.of(), volume.draft.dataChoice.choose(PlacedVolume.RID, 0, 512), share.terms(), false));
+        return share;
+    }
+
+    @Test
+    void aFallocateUsesSixDisksAlikeAndTakesExactlyItsBlocks() {
+        var volume = volume(16_000 * GIB, "aaaaa");
+        var share = refilledShare(volume, new WriteLatencies());
+        // No real volume gives block 0 to a mount.
+        share.reserveData(1, 0, 0, 0);
+        long inHand = share.dataBlocks();
+
+        var extents = allocate(share, 48 * 256 + 1, 48 * 256 + 1);
+
+        var blocksByDevice = new TreeMap<Integer, Long>();
+        extents.forEach(blocks -> volume.map.chunkAt(Role.DATA, blocks.start()).copies()
+                .forEach(copy -> blocksByDevice.merge(copy.device(), blocks.count(), Long::sum)));
+        assertThat(blocksByDevice.values()).hasSize(6).allSatisfy(blocks -> assertThat(blocks / 256).isBetween(12L, 20L));
+        assertThat(extents).hasSizeLessThanOrEqualTo(14);
+        assertThat(inHand - share.dataBlocks()).isEqualTo(48 * 256 + 1);
+    }
+
+    @Test
+    void aHugeFallocateGetsLongStripesAndEveryBlockOfTheShare() {
+        var share = refilledShare(volume(16_000 * GIB, "aaaaa"), new WriteLatencies());
+        long inHand = share.dataBlocks();
+
+        var extents = allocate(share, inHand, 1L << 30);
+
+        assertThat(Extent.blocks(extents)).isEqualTo(inHand);
+        assertThat(extents).hasSizeLessThanOrEqualTo(32);
     }
 
     @Test
