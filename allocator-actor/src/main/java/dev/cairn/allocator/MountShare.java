@@ -161,9 +161,13 @@ public final class MountShare {
             long start = roundUp(stripes.next(data));
             // A stripe ends where readers may change the copy. A larger preallocation makes it longer, and so do fragments.
             long lengthMin = Math.clamp(roomMax() / 4, Stripes.BLOCKS, Stripes.BLOCKS * sectorBlocks.applyAsInt(start));
-            long length = Math.max(lengthMin, isBulk ? count / BULK_STRIPES : Math.min(room, roomMax()) / 2);
+            long length = Math.max(lengthMin, isBulk ? Math.max(count, dataWanted) / BULK_STRIPES : Math.min(room, roomMax()) / 2);
             long end = (start + length + Stripes.BLOCKS / 2) / Stripes.BLOCKS * Stripes.BLOCKS;
-            if (start > 0 && isBulk) return reserveWithRoom(Math.min(count, end - start), start, 0, 0);
+            if (start > 0 && isBulk) {
+                // If the operation left short extents, avoidFragments would undo it for their exchange, again and again.
+                long runEnd = data.firstFit(1, start).end();
+                return reserveWithRoom(Math.min(count, (runEnd - end < LONG_BLOCKS ? runEnd : end) - start), start, 0, 0);
+            }
             if (start > 0) return reserveWithRoom(count, start, 0, Math.max(0, end - start - count));
         }
         long most = Math.max(roomMax() - roomAhead.blocks(), roomMax() / ROOMS_AT_LEAST);

@@ -89,7 +89,7 @@ public final class Prefetcher implements AutoCloseable {
                 .description("Heap for prefetched files that have not been read yet, at most 16 MiB").register(registry);
         streams = new StreamPrefetcher(lookups, streamReads, clockNanos, fetchedBytes, usedBytes);
         heldForStreams = Gauge.builder("cairn_prefetch_stream_bytes", streams, StreamPrefetcher::heldBytes).tag("mount", mount)
-                .description("Memory for what is read ahead in large files, at most 128 MiB and an eighth of the heap's size")
+                .description("Bytes that are read ahead in large files, at most 128 MiB and an eighth of the heap's size")
                 .register(registry);
     }
 

@@ -24,6 +24,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -80,7 +81,9 @@ class AllDisksTest {
     private static List<Extent> allocate(MountShare share, long blocks, long wantedBlocks) {
         var extents = new ArrayList<Extent>();
         for (long done = 0; done < blocks; done += extents.getLast().count()) {
-            extents.add(share.reserveData(wantedBlocks - done, extents.isEmpty() ? 0 : extents.getLast().end(), 0, 0));
+            share.want(wantedBlocks - done);
+            long count = Math.min(wantedBlocks - done, share.dataBlocks());
+            extents.add(share.reserveData(count, extents.isEmpty() ? 0 : extents.getLast().end(), 0, 0));
         }
         return extents;
     }
@@ -107,6 +110,17 @@ class AllDisksTest {
         assertThat(blocksByDevice.values()).hasSize(6).allSatisfy(blocks -> assertThat(blocks / 256).isBetween(12L, 20L));
         assertThat(extents).hasSizeLessThanOrEqualTo(14);
         assertThat(inHand - share.dataBlocks()).isEqualTo(48 * 256 + 1);
+    }
+
+    @Test
+    void aFallocateOnAnAgedVolumeLeavesNoShortExtentsBehind() {
+        var volume = volume(16_000 * GIB, "aaaaa");
+        long first = (volume.draft.dataChoice.choose(PlacedVolume.RID, 0, 512).getFirst().start() / Stripes.BLOCKS + 1) * Stripes.BLOCKS;
+        var gaps = LongStream.range(0, 16).mapToObj(nr -> new Extent(first + 2 * nr * Stripes.BLOCKS, Stripes.BLOCKS + 200)).toList();
+        var share = new MountShare(new Stripes(volume.map::stripedChunkAt, _ -> 0), _ -> 1);
+        share.take(new AllocatorEffect.Supply(List.of(), gaps, share.terms(), false));
+
+        assertThat(allocate(share, Extent.blocks(gaps), Extent.blocks(gaps))).containsExactlyInAnyOrderElementsOf(gaps);
     }
 
     @Test
