@@ -113,9 +113,17 @@ final class SpaceTrials {
         volume.awaitEnd(Name.CONVERSION_STALLED);
     }
 
+    /// The size still grows while a repair gives room back. Returns the advice.
+    private static String fillNearly(TrialVolume volume) {
+        Scratch.eventually(() -> {
+            fill(volume, 93);
+            assertThat(volume.has(Name.NEARLY_FULL)).isTrue();
+        });
+        return volume.await(Name.NEARLY_FULL);
+    }
+
     static void moreRoom(TrialVolume volume) throws IOException {
-        fill(volume, 93);
-        var advice = volume.await(Name.NEARLY_FULL);
+        var advice = fillNearly(volume);
         var image = volume.kind == Kind.PAIR ? volume.images.getFirst() : volume.images.getLast();
         volume.shell("truncate -s +256M " + image);
         volume.follow(advice, "resize");
@@ -125,8 +133,7 @@ final class SpaceTrials {
             assertThat(advice).contains("takes a second copy, and so makes no room");
             return;
         }
-        fill(volume, 93);
-        advice = volume.await(Name.NEARLY_FULL);
+        advice = fillNearly(volume);
         for (var machine : volume.machines().stream().limit(2).toList()) {
             addDisk(volume, machine, advice);
         }
