@@ -96,6 +96,11 @@ public interface BlockDevice extends AutoCloseable {
         write(byteOffset, from);
     }
 
+    /// As [#write], for bytes that a flush is expected to follow. The disks may flush them at once, which saves that flush a round trip.
+    default void writeBeforeFlush(long byteOffset, MemorySegment from) throws DeviceException {
+        write(byteOffset, from);
+    }
+
     void flush() throws DeviceException;
 
     /// As [#flush], but writes outside these blocks may stay in the cache.

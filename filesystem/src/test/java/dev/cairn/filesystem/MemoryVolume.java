@@ -87,6 +87,8 @@ public final class MemoryVolume {
     /// May have no further blocks.
     Total full;
     int writes, attempts;
+    /// See [Tx#tenure].
+    Object tenure;
     /// Brings back what an operation lacks; then that runs again.
     Consumer<Offline> archive = offline -> {
         throw offline;
@@ -432,6 +434,11 @@ public final class MemoryVolume {
         @Override
         public boolean holdsToWrite(long ino) {
             return !shared;
+        }
+
+        @Override
+        public Object tenure(long ino) {
+            return tenure;
         }
 
         @Override

@@ -5,6 +5,7 @@ import dev.cairn.block.PartialBlockException;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.Tails;
 import dev.cairn.filesystem.data.Writes;
 import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
@@ -45,6 +46,7 @@ public final class VolumeClient implements Submitter {
     }
 
     public final Snapshots snapshots;
+    public final Tails tails = new Tails();
     private final Submitter mount;
 
     public VolumeClient(Submitter mount) {
@@ -136,12 +138,17 @@ public final class VolumeClient implements Submitter {
             if (!caller.accepts(plan)) {
                 return Written.DECLINED;
             }
+            tails.recall(plan);
             DataIo.write(plan, caller.contents(plan));
             if (!caller.keeps(plan)) {
                 return Written.DECLINED;
             }
             finished = caller.run(OperationKind.FINISH_WRITE, plan, tx -> Writes.finish(tx, plan, Time.now(), killPriv));
-            return finished == Outcome.DONE ? Written.DONE : Written.AGAIN;
+            if (finished != Outcome.DONE) {
+                return Written.AGAIN;
+            }
+            tails.finished(plan);
+            return Written.DONE;
         } catch (PartialBlockException _) {
             // Since the plan, the last block has left the buffer, or its chunk has got fragments.
             return Written.AGAIN;

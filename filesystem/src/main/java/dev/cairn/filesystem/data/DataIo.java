@@ -10,6 +10,7 @@ import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Sizes;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.zip.CRC32C;
@@ -177,22 +178,39 @@ public final class DataIo {
     private static long merge(DataPlan plan, DataPlan.Edge edge, MemorySegment from, DataPlan.Piece piece, long place) throws DeviceException {
         var block = SCRATCH.get();
         long start = edge.block() * BLOCK;
-        if (edge.keptBytes() > 0 && (plan.offset > start || plan.end() < start + edge.keptBytes())) readEdge(plan, edge, block);
+        boolean keepsBytes = edge.keptBytes() > 0 && (plan.offset > start || plan.end() < start + edge.keptBytes());
+        if (keepsBytes && !recallEdge(plan, edge, block)) readEdge(plan, edge, block);
         zero(block, edge.keptBytes(), BLOCK);
         int written = Math.max(edge.keptBytes(), overlay(plan, start, from, block));
         store(plan, piece, place, block);
+        return sumEdge(plan, block, written);
+    }
+
+    /// Writes behind the bytes that a block has, and returns its sum. One sum covers old and new bytes, so bytes that are appended to a
+    /// damaged block could never be read. The old ones are therefore verified, or written again from memory.
+    private static long append(DataPlan plan, DataPlan.Edge edge, MemorySegment from) throws DeviceException {
+        var block = SCRATCH.get();
+        // A device whose chunk has got fragments since the plan refuses only a part of a block, and would overwrite a whole one.
+        boolean isRecalled = plan.end() < (edge.block() + 1) * BLOCK && recallEdge(plan, edge, block);
+        if (edge.sum() == Checksums.NONE) block.fill((byte) 0);
+        else if (!isRecalled) readEdge(plan, edge, block);
+        int written = overlay(plan, edge.block() * BLOCK, from, block), first = isRecalled ? 0 : edge.keptBytes();
+        var part = block.asSlice(first, written - first);
+        if (plan.isSyncExpected && plan.pieces.size() == 1) plan.device().writeBeforeFlush(edge.place() * BLOCK + first, part);
+        else plan.device().write(edge.place() * BLOCK + first, part);
+        return edge.sum() == Checksums.NONE ? Checksums.NONE : sumEdge(plan, block, written);
+    }
+
+    private static long sumEdge(DataPlan plan, MemorySegment block, int written) {
+        if (plan.continuesLastBlock() && written < BLOCK) plan.writtenTail = block.asSlice(0, written).toArray(ValueLayout.JAVA_BYTE);
         return Checksums.sum(written, crc(block.asByteBuffer(), 0));
     }
 
-    /// Writes behind the bytes that a block has, and returns its sum. One sum covers old and new bytes, so the old ones are verified:
-    /// bytes that are appended to a damaged block could never be read.
-    private static long append(DataPlan plan, DataPlan.Edge edge, MemorySegment from) throws DeviceException {
-        var block = SCRATCH.get();
-        if (edge.sum() == Checksums.NONE) block.fill((byte) 0);
-        else readEdge(plan, edge, block);
-        int written = overlay(plan, edge.block() * BLOCK, from, block);
-        plan.device().write(edge.place() * BLOCK + edge.keptBytes(), block.asSlice(edge.keptBytes(), written - edge.keptBytes()));
-        return edge.sum() == Checksums.NONE ? Checksums.NONE : Checksums.sum(written, crc(block.asByteBuffer(), 0));
+    /// As [#readEdge], from [Tails]. Returns false if that does not have the block.
+    private static boolean recallEdge(DataPlan plan, DataPlan.Edge edge, MemorySegment block) {
+        if (plan.knownTail == null || edge.block() != plan.offset / BLOCK) return false;
+        block.fill((byte) 0).copyFrom(MemorySegment.ofArray(plan.knownTail));
+        return Checksums.sum(plan.knownTail.length, crc(block.asByteBuffer(), 0)) == edge.sum();
     }
 
     private static void readEdge(DataPlan plan, DataPlan.Edge edge, MemorySegment block) throws DeviceException {

@@ -88,6 +88,9 @@ public final class DataPlan {
     /// See [#allowCoarseMtime]; null if the write has to move mtime.
     private Time tickBegan;
     boolean reportsDamage = true;
+    /// Of an append: the written part of the file's last block before and after it, or null. See [Tails].
+    byte[] knownTail, writtenTail;
+    boolean isSyncExpected;
 
     /// For the scrubber's own look at a suspect block. A report of that read would only ask for the next look.
     public static DataPlan forExamination() {
@@ -159,6 +162,10 @@ public final class DataPlan {
     boolean keepsMtime(Inode inode, long seq) {
         return tickBegan != null && inode.createdSeq == seq && offset >= inode.size && inode.mtimeSec == inode.crtimeSec
                 && inode.mtimeNsec == inode.crtimeNsec && tickBegan.compareTo(new Time(inode.mtimeSec, inode.mtimeNsec)) <= 0;
+    }
+
+    boolean continuesLastBlock() {
+        return kind == Kind.WRITE && offset == sizeSeen && offset % Sizes.BLOCK_BYTES != 0;
     }
 
     long end() {
@@ -239,6 +246,8 @@ public final class DataPlan {
         extentsTouched = 0;
         toPark = null;
         tickBegan = null;
+        knownTail = writtenTail = null;
+        isSyncExpected = false;
     }
 
     /// Null for a block that the write covers whole.

@@ -67,6 +67,7 @@ public final class Writes {
         Retention.requireChangeable(tx, inode);
         long offset = offsetOrEnd == AT_END ? inode.size : offsetOrEnd;
         plan.reset(Kind.WRITE, inode, offset);
+        plan.tenure = plan.continuesLastBlock() ? tx.tenure(ino) : null;
         if (length == 0) {
             return Outcome.DONE;
         }

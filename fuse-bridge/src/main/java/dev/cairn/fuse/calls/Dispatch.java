@@ -54,6 +54,7 @@ final class Dispatch {
         // The kernel sends FSYNC only when it has reported every failed write-back through this handle, so close need not.
         if (request.buffer.opcode() == FuseProtocol.FSYNC && request.buffer.has(Long.BYTES))
             OpenCall.takeWriteBackError(request.calls, request.buffer.argU64(0));
+        request.calls.client.tails.synced(request.buffer.node());
         request.replyAfter(request.calls.client.startCommit().thenApply(error -> request.failsFsync() ? Errno.EIO : error));
     }
 

@@ -16,6 +16,7 @@ import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.filesystem.data.ScratchWrites;
+import dev.cairn.filesystem.data.Tails;
 import dev.cairn.filesystem.data.Writes;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.names.Orphans;
@@ -61,6 +62,7 @@ final class FileProgram {
     private final ClusterHistory world;
     private final Ledger ledger;
     private final RealMount mount;
+    private final Tails tails = new Tails();
     /// What the last attempt of an operation has found.
     private long seq;
     private long ino;
@@ -262,6 +264,7 @@ final class FileProgram {
         var memory = Arena.ofAuto().allocate(plan.bytes(), Sizes.BLOCK_BYTES);
         world.cells.fill(memory, stamps, 0);
         try {
+            tails.recall(plan);
             DataIo.write(plan, memory);
         } catch (DeviceException e) {
             run(Hold.MODIFY, plan.pin(), tx -> Writes.abandon(tx, plan), () -> {});
@@ -269,6 +272,7 @@ final class FileProgram {
         }
         run(Hold.MODIFY, plan.pin(), tx -> outcome = Writes.finish(tx, plan, now(), null), () -> {
             if (outcome == Outcome.DONE) {
+                tails.finished(plan);
                 changed(path, after);
             }
         });
@@ -394,6 +398,7 @@ final class FileProgram {
 
     /// A program whose mount was given up since its write gets EIO from the bridge, so nothing is promised then.
     private boolean fsync(long rid) {
+        tails.synced(ino);
         boolean succeeded = mount.await(MountEvent.Commit::new) == null && rid == mount.rid();
         if (succeeded) {
             ledger.fsynced(rid, mount.quorum.log.contents(), world.time.nowNanos());

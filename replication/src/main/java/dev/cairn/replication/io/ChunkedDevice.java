@@ -188,7 +188,15 @@ public final class ChunkedDevice implements BlockDevice {
 
     @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
-        var operation = new DeviceOperation.Write(byteOffset, from);
+        write(new DeviceOperation.Write(byteOffset, from));
+    }
+
+    @Override
+    public void writeBeforeFlush(long byteOffset, MemorySegment from) throws DeviceException {
+        write(new DeviceOperation.Write(byteOffset, from, true));
+    }
+
+    private void write(DeviceOperation.Write operation) throws DeviceException {
         try (var write = new ReplicatedWrite(io, io.thisThread(), space, operation, TransferMemory.NONE)) {
             io.await(write);
         }

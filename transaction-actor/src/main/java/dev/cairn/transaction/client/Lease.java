@@ -78,6 +78,11 @@ final class Lease {
         }
 
         @Override
+        public void writeBeforeFlush(long byteOffset, MemorySegment from) throws DeviceException {
+            device.writeBeforeFlush(byteOffset, from);
+        }
+
+        @Override
         public void probe(long byteOffset, MemorySegment block) throws DeviceException {
             device.probe(byteOffset, block);
         }

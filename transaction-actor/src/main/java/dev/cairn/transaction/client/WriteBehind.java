@@ -227,6 +227,14 @@ final class WriteBehind extends ForwardingDevice {
     }
 
     @Override
+    public void writeBeforeFlush(long byteOffset, MemorySegment from) throws DeviceException {
+        if (!inBuffer(byteOffset, from.byteSize(), queued -> queued.copyFrom(from))) {
+            awaitOverlapping(byteOffset, from.byteSize());
+            device.writeBeforeFlush(byteOffset, from);
+        }
+    }
+
+    @Override
     public void writeThrough(long byteOffset, MemorySegment from) throws DeviceException {
         awaitOverlapping(byteOffset, from.byteSize());
         device.write(byteOffset, from);

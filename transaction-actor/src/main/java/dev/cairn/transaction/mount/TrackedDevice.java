@@ -43,6 +43,15 @@ public final class TrackedDevice extends ForwardingDevice {
         }
     }
 
+    @Override
+    public void writeBeforeFlush(long byteOffset, MemorySegment from) throws DeviceException {
+        try {
+            device.writeBeforeFlush(byteOffset, from);
+        } finally {
+            noteWritten();
+        }
+    }
+
     private void noteWritten() {
         if (!written.get()) written.set(true);
     }
