@@ -9,6 +9,7 @@
 #   -w WORK      on the disk to measure (/tmp)         -l SECONDS fewer rounds if they would end later than so long after the start
 #
 #   one       a volume of plain 'cairn up', which only one machine can mount
+#   guarded   the same with 'cairn snapshot guard', so its mount counts for the alarm
 #   device    a volume of 'cairn up --device', which other machines can join
 #   slots     three slots with shared devices, and a fourth node that they serve; no measured mount is on the server's node
 #   copies    three machines with a disk each and two copies; no measured mount is on the server's node
@@ -64,7 +65,13 @@ quietly() {
 start_one() {
     mkdir "$at/mount"
     quietly "$cairn" up --state "$at/state" --meta-size 2G --data-size 8G "$at/mount"
-    column one "$at/mount"
+    column "${1-one}" "$at/mount"
+}
+
+start_guarded() {
+    start_one guarded
+    quietly "$cairn" snapshot guard 7d "$at/mount"
+    until [[ $("$cairn" snapshot list "$at/mount") == *daily-* ]]; do sleep 1; done
 }
 
 start_device() {
