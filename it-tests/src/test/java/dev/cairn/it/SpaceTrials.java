@@ -14,16 +14,31 @@ final class SpaceTrials {
 
     /// Adds to the file `ballast` until so much of the data space is used.
     private static void fill(TrialVolume volume, double percent) {
+        fill(volume.main, percent);
+    }
+
+    private static void fill(Machine machine, double percent) {
         // The space of deleted files returns with a delay, and the size follows the metadata's needs.
         Scratch.eventually(() -> {
-            volume.run("sync DIR");
-            var space = Files.getFileStore(volume.main.mount);
+            machine.cairn("sync", machine.mount).orFail();
+            var space = Files.getFileStore(machine.mount);
             long bytes = space.getUsableSpace() - (long) (space.getTotalSpace() * (100 - percent) / 100);
             if (bytes > space.getTotalSpace() / 200) {
-                volume.shell("touch ballast; fallocate -o $(stat -c %%s ballast) -l %d ballast".formatted(bytes));
+                TestVolume.shell("cd %s; touch ballast; fallocate -o $(stat -c %%s ballast) -l %d ballast".formatted(machine.mount, bytes))
+                        .orFail();
             }
             assertThat(bytes).isLessThanOrEqualTo(space.getTotalSpace() / 200);
         });
+    }
+
+    /// Returns the advice. On such small disks, the share of each mount is a large part of the free space.
+    private static String fillNearly(TrialVolume volume) {
+        // The size still grows while a repair gives room back.
+        Scratch.eventually(() -> {
+            volume.machines().forEach(machine -> fill(machine, 100 - 6.0 / volume.machines().size()));
+            assertThat(volume.has(Name.NEARLY_FULL)).isTrue();
+        });
+        return volume.await(Name.NEARLY_FULL);
     }
 
     private static void fillUp(TrialVolume volume) {
@@ -40,8 +55,7 @@ final class SpaceTrials {
     }
 
     static void fullData(TrialVolume volume) {
-        fill(volume, 96);
-        volume.follow(volume.await(Name.NEARLY_FULL), "copies --warn-full");
+        volume.follow(fillNearly(volume), "copies --warn-full");
         volume.awaitEnd(Name.NEARLY_FULL);
         volume.run("copies --warn-full 0 DIR");
         volume.await(Name.NEARLY_FULL);
@@ -89,8 +103,9 @@ final class SpaceTrials {
         var advice = volume.await(Name.RESERVE_MISSING);
         volume.follow(advice, "copies --reserve 0");
         volume.awaitEnd(Name.RESERVE_MISSING);
+        long bytesBefore = Files.getFileStore(volume.main.mount).getTotalSpace();
         addDisk(volume, volume.machines().getLast(), advice);
-        Scratch.eventually(() -> assertThat(Files.getFileStore(volume.main.mount).getTotalSpace()).isGreaterThan(TrialVolume.DISK_BYTES));
+        Scratch.eventually(() -> assertThat(Files.getFileStore(volume.main.mount).getTotalSpace()).isGreaterThan(bytesBefore));
     }
 
     private static void addDisk(TrialVolume volume, Machine machine, String advice) throws IOException {
@@ -111,15 +126,6 @@ final class SpaceTrials {
         volume.await(Name.CONVERSION_STALLED);
         volume.shell("rm ballast");
         volume.awaitEnd(Name.CONVERSION_STALLED);
-    }
-
-    /// The size still grows while a repair gives room back. Returns the advice.
-    private static String fillNearly(TrialVolume volume) {
-        Scratch.eventually(() -> {
-            fill(volume, 93);
-            assertThat(volume.has(Name.NEARLY_FULL)).isTrue();
-        });
-        return volume.await(Name.NEARLY_FULL);
     }
 
     static void moreRoom(TrialVolume volume) throws IOException {

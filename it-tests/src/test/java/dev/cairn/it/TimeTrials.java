@@ -57,9 +57,10 @@ final class TimeTrials {
     }
 
     static void slowCommits(TrialVolume volume) {
+        // On a pair, data would wait in the write, and not in the commit. Its journal is on the disks.
+        var write = volume.kind == Kind.PAIR ? "touch slow; sync slow" : "dd if=/dev/zero of=slow bs=1M count=1 conv=fsync";
         Scratch.eventually(() -> {
-            volume.shell("fsfreeze -f ../disks; (sleep 6.5; fsfreeze -u ../disks) & "
-                    + "dd if=/dev/zero of=slow bs=1M count=1 conv=fsync; wait");
+            volume.shell("fsfreeze -f ../disks; (sleep 6.5; fsfreeze -u ../disks) & %s; wait".formatted(write));
             assertThat(volume.has(Name.COMMIT_SLOW)).isTrue();
         });
         volume.follow(volume.await(Name.COMMIT_SLOW), "device list");
@@ -184,20 +185,21 @@ final class TimeTrials {
         volume.shell("rm film flushed");
     }
 
-    /// Each commit changes attributes all over the tree, so each merge has to rewrite all of it.
+    /// Each commit changes attributes all over the tree, so each merge has to rewrite all of it. Each commit is just too large to be
+    /// inline. A cluster's commits take longer, so its tree is larger.
     static void manyCommits(TrialVolume volume) throws IOException {
         var writer = volume.spawn("""
                 exec python3 -c '
                 import itertools, os
                 os.mkdir("a/notes")
                 top = os.open("a/notes", os.O_RDONLY)
-                for nr in range(3000):
+                for nr in range(%1$d):
                     os.close(os.open(f"a/notes/{nr}", os.O_CREAT))
                     os.setxattr(f"a/notes/{nr}", "user.note", os.urandom(3000))
                 for turn in itertools.count():
-                    for nr in range(turn % 100, 3000, 100):
+                    for nr in range(turn %% (%1$d // 15), %1$d, %1$d // 15):
                         os.setxattr(f"a/notes/{nr}", "user.note", os.urandom(3000))
-                    os.fsync(top)'""");
+                    os.fsync(top)'""".formatted(volume.kind == Kind.CLUSTER ? 12_000 : 3000));
         try {
             volume.await(Name.MERGE_BEHIND);
         } finally {
