@@ -1,8 +1,7 @@
 package dev.cairn.transaction.client;
 
 import dev.cairn.block.StreamWindow;
-import java.util.LinkedHashMap;
-import java.util.SequencedMap;
+import java.util.ArrayDeque;
 import org.jspecify.annotations.NullMarked;
 
 /// Tells how long a stream's writes wait behind their own stripe. A stripe's first write waits only for what is shared: the link, the
@@ -12,12 +11,16 @@ final class StripeWaits {
     /// The means cover so many stripes, as one collision with a commit says little.
     private static final int STRIPES = 8;
     private static final int WRITES_OF_STRIPE = 4;
-    private static final int STREAMS_MAX = 256;
     /// Where stripes share a link, a later write takes up to twice as long as the first one, because it waits for its disk's turn.
     private static final int SHARED_TIMES = 2;
 
-    /// By the end of a stream's last write, the bytes since its stripe has begun.
-    private final SequencedMap<Long, Long> stripeBytesByEnd = new LinkedHashMap<>();
+    /// @param stripeBytes since its stripe has begun
+    /// @param totalBytes  of all writes up to this one
+    private record Write(long endByte, long stripeBytes, long totalBytes) {}
+
+    /// Less than a stripe has followed each. An older write may be the end of the last round's stripe, behind which the next one begins.
+    private final ArrayDeque<Write> recent = new ArrayDeque<>();
+    private long totalBytes;
     private long firstNanos;
     private long meanNanos;
     /// How many the means cover so far.
@@ -28,12 +31,11 @@ final class StripeWaits {
     ///
     /// @param k the disks among which each block is divided
     boolean begin(long byteOffset, long bytes, int k) {
-        var before = stripeBytesByEnd.remove(byteOffset);
-        long stripeBytes = before == null || before >= k * StreamWindow.STRIPE_BYTES ? 0 : before;
-        stripeBytesByEnd.putLast(byteOffset + bytes, stripeBytes + bytes);
-        if (stripeBytesByEnd.size() > STREAMS_MAX) {
-            stripeBytesByEnd.pollFirstEntry();
-        }
+        long stripeBytes = recent.stream().filter(write -> write.endByte == byteOffset && write.stripeBytes < k * StreamWindow.STRIPE_BYTES)
+                .mapToLong(Write::stripeBytes).findAny().orElse(0);
+        totalBytes += bytes;
+        recent.add(new Write(byteOffset + bytes, stripeBytes + bytes, totalBytes));
+        recent.removeIf(write -> totalBytes - write.totalBytes >= StreamWindow.STRIPE_BYTES);
         return stripeBytes == 0;
     }
 
