@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
@@ -77,9 +78,9 @@ public record LocalSecrets(SortedMap<CredentialId, Credential> byId) {
         return secrets;
     }
 
-    /// Whether a secret has changed since this gateway last looked. Its databases may then have the former one.
-    boolean missAChangeOf(DesiredState desired) {
-        return desired.versions().entrySet().stream().anyMatch(current -> desired.secretKinds().contains(current.getKey().kind())
-                && of(current.getKey()).version().isSupersededBy(current.getValue()));
+    /// The kinds of the secrets that have changed since this gateway last looked. Its databases may still have the former ones.
+    Set<CredentialId.Kind> outdatedKinds(DesiredState desired) {
+        return desired.versions().entrySet().stream().filter(current -> of(current.getKey()).version().isSupersededBy(current.getValue()))
+                .map(current -> current.getKey().kind()).filter(desired.secretKinds()::contains).collect(Collectors.toSet());
     }
 }

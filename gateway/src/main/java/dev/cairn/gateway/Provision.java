@@ -11,11 +11,11 @@ import org.jspecify.annotations.NullMarked;
 /// @param readNanos         when the machine began to read the volume
 /// @param servers           those that this machine has
 /// @param withheld          those that must not run here, because they would lack a part of their configuration
-/// @param hasMissedAChange  this machine's replicas of CTDB's databases may have a revoked secret
+/// @param outdatedKinds     this machine's replicas of CTDB's databases may have a revoked secret of these kinds
 /// @param verification      the last one that the files reflect
 @NullMarked
 public record Provision(DesiredState desired, long readNanos, Map<GatewayProtocol, Server> servers, Set<GatewayProtocol> withheld,
-        boolean hasMissedAChange, Optional<CredentialManager.Verification> verification, List<GatewayFault> faults) {
+        Set<CredentialId.Kind> outdatedKinds, Optional<CredentialManager.Verification> verification, List<GatewayFault> faults) {
     /// @param config the text of the server's file
     /// @param more   the texts of the other files that the server reads
     public record Server(GatewayProtocol protocol, String config, String more) {

@@ -77,7 +77,7 @@ public final class Provisioner {
             servers.put(protocol, write(protocol, desired, own));
         }
         var withheld = protocols.stream().filter(protocol -> isWithheld(protocol, settings)).collect(Collectors.toSet());
-        return new Provision(desired, nowNanos, servers, withheld, own.missAChangeOf(desired), verification, faults);
+        return new Provision(desired, nowNanos, servers, withheld, own.outdatedKinds(desired), verification, faults);
     }
 
     /// Version 0.9 has accepted files whose includes never existed, so their shares go on until the first reload.

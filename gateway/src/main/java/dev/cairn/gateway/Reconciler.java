@@ -35,6 +35,8 @@ public final class Reconciler {
     private static final Duration ROUND_MAX = Duration.ofMinutes(2);
     /// An older look at the volume may not know that this machine has missed a change.
     private static final Duration PROVISION_CURRENT = Duration.ofSeconds(5);
+    /// The others need longer to go on without a machine, so they can change no secret sooner.
+    private static final Duration VERIFICATION_CURRENT = Duration.ofSeconds(5);
 
     private final GatewaySetup setup;
     private final Map<GatewayProtocol, ServerRules> servers = new EnumMap<>(GatewayProtocol.class);
@@ -80,7 +82,7 @@ public final class Reconciler {
             withdrawOrStart(seen, number, enabled && mountServes, actions, nowNanos);
         }
         boolean inCluster = cluster().joined() && cluster().member(number).active();
-        outsideNanos = inCluster ? outsideNanos : nowNanos;
+        outsideNanos = inCluster && !mayBeCutOff(seen) ? outsideNanos : nowNanos;
         excusedNanos = inCluster || !mountServes ? nowNanos : excusedNanos;
         unservedNanos = mountServes ? unservedNanos : nowNanos;
         if (generation != settings.getGeneration()) {
@@ -131,7 +133,16 @@ public final class Reconciler {
     /// When machines meet, CTDB keeps the database that has seen more transactions. That could put a revoked password under the running
     /// Samba of another machine. A machine that is alone keeps its databases, and corrects them before it serves.
     private static boolean mustDiscard(ObservedState seen) {
-        return seen.lease().getOtherServes() && seen.provision().filter(Provision::hasMissedAChange).isPresent();
+        return seen.lease().getOtherServes() && seen.provision().filter(last -> !last.outdatedKinds().isEmpty()).isPresent();
+    }
+
+    /// CTDB freezes the databases of a machine that it has cut off, but calls it active. If the others then end, old passwords thaw under
+    /// its running Samba. A holder that hears a leader is not cut off, and its clients must not pay for a slow verification.
+    private boolean mayBeCutOff(ObservedState seen) {
+        return (!seen.holds() || cluster().isLeaderless()) && seen.provision()
+                .filter(last -> last.outdatedKinds().contains(CredentialId.Kind.PASSWORD))
+                .flatMap(last -> last.verification().filter(one -> last.readNanos() - one.beganNanos() > VERIFICATION_CURRENT.toNanos()))
+                .isPresent();
     }
 
     /// The servers end before the address goes, so that they accept no further connection.

@@ -220,6 +220,25 @@ class GatewayHistoryTest {
     }
 
     @Test
+    void a_gateway_that_was_cut_off_during_a_change_refuses_the_old_password_when_it_becomes_the_leader() {
+        for (boolean holds : List.of(false, true)) {
+            play(1, GatewayOmission.NONE, () -> {
+                addAlice();
+                var holder = moveAddress(false);
+                var cut = holds ? holder
+                        : site.hosts.stream().filter(host -> !host.holds && !site.ctdb.isLeader(host)).findFirst().orElseThrow();
+                var others = site.hosts.stream().filter(host -> !host.equals(cut)).toArray(SimulatedHost[]::new);
+                cut.isCtdbCut = true;
+                site.pass(8);
+                assertThat(site.setPassword(others[0], "alice")).isPresent();
+                site.pass(2);
+                stop(others);
+                site.pass(20);
+            });
+        }
+    }
+
+    @Test
     void a_gateway_that_began_without_databases_discards_those_that_it_has_got_since() {
         play(1, GatewayOmission.NONE, () -> {
             addAlice();
