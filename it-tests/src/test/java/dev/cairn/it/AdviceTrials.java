@@ -33,7 +33,10 @@ final class AdviceTrials {
             trial(EVERY_KIND, ArchiveTrials::unlockedHistory, Name.LOCKS_EXPIRING),
             trial(EVERY_KIND, ArchiveTrials::brokenTier, Name.NO_AGENT, Name.COPY_DAMAGED, Name.TIER_TROUBLE, Name.TIER_MISSING),
             trial(EVERY_KIND, ArchiveTrials::mirror, Name.MIRROR_BEHIND, Name.MIRROR_UNCOMPARED, Name.MIRROR_BROKEN),
-            trial(EVERY_KIND, TimeTrials::manyCommits, Name.MERGE_BEHIND),
+            trial(EVERY_KIND, TimeTrials::manyCommits, Name.MERGE_BEHIND));
+
+    /// These need a new volume. On such small disks, the metadata of the trials above leaves too little data space to fill by percents.
+    static final List<Trial> OF_SPACE = List.of(
             trial(EVERY_KIND, SpaceTrials::fullData, Name.NEARLY_FULL, Name.DATA_LOW),
             trial(EVERY_KIND, SpaceTrials::fullMetadata, Name.METADATA_LOW, Name.SNAPSHOT_MISSED),
             trial(WITH_DISKS, SpaceTrials::noRoomToRebuild, Name.REBUILD_ROOM_LOW, Name.RESERVE_MISSING),
@@ -92,7 +95,7 @@ final class AdviceTrials {
             trial(EVERY_KIND, DiskTrials::rottenCopy, Name.BAD_BLOCKS),
             trial(EVERY_KIND, DiskTrials::lateScrub, Name.SCRUB_OVERDUE));
 
-    static final List<Trial> ALL = Stream.of(OF_FILES, OF_NODES, OF_SLOTS, OF_DISKS, OF_TIME).flatMap(List::stream).toList();
+    static final List<Trial> ALL = Stream.of(OF_FILES, OF_SPACE, OF_NODES, OF_SLOTS, OF_DISKS, OF_TIME).flatMap(List::stream).toList();
 
     private AdviceTrials() {}
 

@@ -32,6 +32,22 @@ class ConditionAdviceTest {
     }
 
     @Test
+    void space_on_a_pair() throws Exception {
+        run(AdviceTrials.OF_SPACE, Kind.PAIR);
+    }
+
+    @Test
+    void space_on_own_disks() throws Exception {
+        run(AdviceTrials.OF_SPACE, Kind.OWN_DISKS);
+    }
+
+    @Test
+    @Tag("cluster")
+    void space_on_a_cluster() throws Exception {
+        run(AdviceTrials.OF_SPACE, Kind.CLUSTER);
+    }
+
+    @Test
     void nodes_on_a_pair() throws Exception {
         run(AdviceTrials.OF_NODES, Kind.PAIR);
     }
