@@ -76,10 +76,11 @@ class RansomwareTest {
             Scratch.await(NEWS_WITHIN, "the mail about the whole share", () -> mailedRestore().endsWith("/shared"));
             gateway.cairn((Object[]) mailedRestore().split(" ", -1)).orFail();
             script("verify", share, FILES);
-            awaitStatus(gateway, "expiring snapshots return");
             System.out.println(gateway.status() + Files.readString(mailbox));
 
             gateway.cairn("snapshot", "alarm", "--dismiss", gateway.mount).orFail();
+            // Until now the alarm has held a snapshot of the old files, and so their space has had no date.
+            awaitStatus(gateway, "expiring snapshots return");
             gateway.cairn("snapshot", "guard", "--cancel", gateway.mount).orFail();
             Scratch.await(NEWS_WITHIN, "the end of both conditions",
                     () -> !gateway.status().matches("(?s).*problem +(mass-change|guard-).*"));
