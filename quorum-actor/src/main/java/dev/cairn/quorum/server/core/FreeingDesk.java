@@ -31,7 +31,7 @@ final class FreeingDesk {
     private final ServerState state;
     private final BooleanSupplier deletesSnapshot;
     private final Map<Long, Agent> agents = new HashMap<>();
-    /// By rid, since when a mount has waited in vain for the blocks that another one has freed.
+    /// By rid, since when a mount has waited in vain for the blocks that another one should give back.
     private final Map<Long, Long> recalledNanos = new HashMap<>();
     private boolean full;
     /// When blocks have become free, or there were too few for the first time.
@@ -59,18 +59,18 @@ final class FreeingDesk {
     /// A refill for the mount, which also says whether blocks are on their way from an agent, another mount or a deleted snapshot.
     SpaceGrant grant(DecisionDraft draft, long rid, boolean metadata, boolean data, long dataWanted, long nowNanos) {
         var grant = draft.refill(rid, metadata, data, dataWanted);
-        boolean recalls = grant.getDataLow() && anotherMountHasFreed(rid);
+        boolean recalls = grant.getDataLow() && anotherMountHasSurplus(rid);
         if (!recalls || grant.getDataCount() > 0) recalledNanos.remove(rid);
         boolean returns = recalls && nowNanos - recalledNanos.computeIfAbsent(rid, _ -> nowNanos) < PATIENCE.toNanos();
         boolean fromSnapshot = deletesSnapshot.getAsBoolean() || state.pools().dataSnapshots().isFreeing();
         return grant.setDataComes(comes(nowNanos) || returns || (grant.getDataLow() && fromSnapshot)).build();
     }
 
-    /// Only blocks that a mount has freed keep its share above the target. It gives them back when another mount is short.
-    private boolean anotherMountHasFreed(long rid) {
+    /// The refill has asked every such mount for the blocks above its low mark.
+    private boolean anotherMountHasSurplus(long rid) {
         var pools = state.pools();
         return state.mounts().keySet().stream()
-                .anyMatch(other -> other != rid && pools.dataShare(HolderId.mount(other)).blocks() > pools.policy().dataTarget());
+                .anyMatch(other -> other != rid && pools.dataShare(HolderId.mount(other)).blocks() > pools.policy().dataLowMark());
     }
 
     /// Whether it is worth waiting for them.

@@ -2,6 +2,7 @@ package dev.cairn.quorum.server.core;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.server.replication.PlacedVolume;
@@ -30,6 +31,20 @@ class ShortMountTest {
         assertThat(waits(0)).isTrue();
         assertThat(waits(FreeingDesk.PATIENCE.toNanos() - 1)).isTrue();
         assertThat(waits(FreeingDesk.PATIENCE.toNanos())).isFalse();
+    }
+
+    @Test
+    void it_waits_until_another_mount_has_shrunk_an_ordinary_share_to_the_low_mark() {
+        var pools = volume.state.pools();
+        var other = HolderId.mount(PlacedVolume.RID);
+        var share = new ExtentSet(pools.dataFree().toList()).takeLowest(pools.policy().dataTarget());
+        pools.grant(other, List.of(), share);
+        volume.fill(1);
+        assertThat(waits(0)).isTrue();
+
+        new ExtentSet(share).takeLowest(pools.policy().dataTarget() - pools.policy().dataLowMark())
+                .forEach(extent -> pools.useData(other, extent));
+        assertThat(waits(1)).isFalse();
     }
 
     @Test
