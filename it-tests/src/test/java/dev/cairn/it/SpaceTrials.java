@@ -2,6 +2,7 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.typesafe.config.ConfigFactory;
 import dev.cairn.it.OwnedCluster.Machine;
 import dev.cairn.it.TrialVolume.Kind;
 import dev.cairn.node.status.Condition.Name;
@@ -10,32 +11,40 @@ import java.nio.file.Files;
 
 /// The [AdviceTrials] of a volume or a quota that fills.
 final class SpaceTrials {
+    /// The warning begins at 90 %. At 95 % the free space of such small disks is all in three mounts' shares, and `data-low` replaces it.
+    private static final double NEARLY_FULL_PERCENT = 91.5;
+
     private SpaceTrials() {}
 
-    /// Adds to the file `ballast` until so much of the data space is used.
+    /// Adds to the file `ballast` until `df` shows so much of the data space as used.
     private static void fill(TrialVolume volume, double percent) {
-        fill(volume.main, percent);
-    }
-
-    private static void fill(Machine machine, double percent) {
         // The space of deleted files returns with a delay, and the size follows the metadata's needs.
         Scratch.eventually(() -> {
-            machine.cairn("sync", machine.mount).orFail();
-            var space = Files.getFileStore(machine.mount);
+            volume.run("sync DIR");
+            var space = Files.getFileStore(volume.main.mount);
             long bytes = space.getUsableSpace() - (long) (space.getTotalSpace() * (100 - percent) / 100);
-            if (bytes > space.getTotalSpace() / 200) {
-                TestVolume.shell("cd %s; touch ballast; fallocate -o $(stat -c %%s ballast) -l %d ballast".formatted(machine.mount, bytes))
-                        .orFail();
-            }
-            assertThat(bytes).isLessThanOrEqualTo(space.getTotalSpace() / 200);
+            assertThat(addBallast(volume, bytes, space.getTotalSpace())).isFalse();
         });
     }
 
-    /// Returns the advice. On such small disks, the share of each mount is a large part of the free space.
+    /// Returns false if the bytes are too few to matter.
+    private static boolean addBallast(TrialVolume volume, long bytes, long totalBytes) {
+        boolean matters = bytes > totalBytes / 200;
+        if (matters) {
+            volume.shell("touch ballast; fallocate -o $(stat -c %%s ballast) -l %d ballast".formatted(bytes));
+        }
+        return matters;
+    }
+
+    /// Returns the advice. Unlike `df`, the warning counts the other mounts' shares as free.
     private static String fillNearly(TrialVolume volume) {
         // The size still grows while a repair gives room back.
         Scratch.eventually(() -> {
-            volume.machines().forEach(machine -> fill(machine, 100 - 6.0 / volume.machines().size()));
+            volume.run("sync DIR");
+            var data = ConfigFactory.parseString(volume.run("df --json DIR")).getConfig("data");
+            long usedBytes = data.getLong("used") * data.getLong("block_bytes");
+            long totalBytes = usedBytes + (data.getLong("free") + data.getLong("held")) * data.getLong("block_bytes");
+            assertThat(addBallast(volume, (long) (totalBytes * NEARLY_FULL_PERCENT / 100) - usedBytes, totalBytes)).isFalse();
             assertThat(volume.has(Name.NEARLY_FULL)).isTrue();
         });
         return volume.await(Name.NEARLY_FULL);

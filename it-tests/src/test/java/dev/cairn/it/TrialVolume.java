@@ -244,10 +244,8 @@ final class TrialVolume implements AutoCloseable {
     void awaitEnd(Machine machine, Name... names) {
         assertThat(begun).contains(names);
         var gone = Stream.concat(Stream.of(names), Stream.of(Name.NOT_RUNNING, Name.NOT_ANSWERING, Name.STARTING)).map(Name::text).toList();
-        Scratch.eventually(() -> {
-            var all = conditions(machine);
-            assertThat(names(all)).as("%s", all).doesNotContainAnyElementsOf(gone);
-        });
+        Scratch.eventually(() -> assertThat(conditions(machine).stream().filter(one -> gone.contains(one.getString("name")))
+                .map(one -> one.getString("name") + ": " + one.getString("what"))).isEmpty());
         List.of(names).forEach(begun::remove);
         ended.addAll(List.of(names));
     }
