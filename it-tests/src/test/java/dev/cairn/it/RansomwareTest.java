@@ -26,6 +26,8 @@ import org.junit.jupiter.api.Test;
 @Tag("cluster")
 class RansomwareTest {
     private static final int FILES = Boolean.getBoolean("cairn.long") ? 20_000 : 1100;
+    /// The free space has to hold a block for each encrypted file, one for each restored file, and their metadata.
+    private static final long DISK_BYTES = Boolean.getBoolean("cairn.long") ? 2L << 30 : 512 << 20;
     private static final int FULL_PERCENT = 85;
     private static final Duration LIMIT = Duration.ofMinutes(Boolean.getBoolean("cairn.long") ? 30 : 6);
     private static final Duration NEWS_WITHIN = Duration.ofMinutes(2);
@@ -97,8 +99,8 @@ class RansomwareTest {
         var prefix = Stream.concat(Stream.of("env"), firstClock.environment().entrySet().stream().map(Object::toString)).toList();
         var machines = List.of(cluster.machine("a", "127.0.0.1:" + Scratch.freePort(), prefix), cluster.machine("b"), cluster.machine("c"));
         for (var machine : machines) {
-            Object[] options = {"-o", "gateway,notify=" + notifier, "--device", machine.disk("disk0", 512 << 20), "--device",
-                machine.disk("disk1", 512 << 20)};
+            Object[] options = {"-o", "gateway,notify=" + notifier, "--device", machine.disk("disk0", DISK_BYTES), "--device",
+                machine.disk("disk1", DISK_BYTES)};
             if (machine.equals(machines.getFirst())) {
                 machine.found(options);
             } else {

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatIOException;
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.linux.HeldFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
@@ -158,6 +159,30 @@ class SnapshotRestoreTest extends OnTwoMounts {
         }
         assertThat(onOtherMount("stat -c %a t/{arrived,edited,spared,quiet}").lines()).containsExactly("700", "700", "700", "755");
         assertThat(failed).contains(a.resolve("t/arrived"), a.resolve("t/edited"), a.resolve("t/spared"));
+    }
+
+    @Test
+    void on_a_gateways_mount_a_restore_commits_once_for_many_files_and_other_programs_as_ever() throws Exception {
+        onOtherMount("mkdir t; for n in {1..100}; do echo old >t/$n; done");
+        cairn(b, "snapshot", "create", "then").orFail();
+        onOtherMount("rm t/{1..50}; for n in {51..150}; do echo newer >t/$n; done");
+        var gateway = mounts.mount(Files.createDirectory(directory.resolve("gateway")), false, MountFlag.GATEWAY);
+        try {
+            long before = commits();
+            cairn(gateway.at, "snapshot", "restore", "--delete", "then", "t").orFail();
+            assertThat(commits() - before).isLessThan(50);
+            onOtherMount("diff -r t .snapshots/then/t");
+
+            before = commits();
+            onOtherMount("mkdir ../gateway/t/new{1..50}");
+            assertThat(commits() - before).isGreaterThanOrEqualTo(50);
+        } finally {
+            gateway.unmount();
+        }
+    }
+
+    private long commits() {
+        return mounts.volume.journal.stream().filter(entry -> entry.event().hasLogRecorded()).count();
     }
 
     private record Failures(List<Path> paths) implements RestoreExecutor.Listener {

@@ -2,6 +2,7 @@ package dev.cairn.it;
 
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.mount.KernelListener;
+import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.Transport;
@@ -67,15 +68,15 @@ final class TwoMounts implements AutoCloseable {
     }
 
     /// @param exclusive the mount caches as if it had the volume for itself
-    Side mount(Path at, boolean exclusive) throws Exception {
-        return mount(at, exclusive, Transport.DEV_FUSE);
+    Side mount(Path at, boolean exclusive, MountFlag... flags) throws Exception {
+        return mount(at, exclusive, Transport.DEV_FUSE, flags);
     }
 
-    Side mount(Path at, boolean exclusive, Transport transport) throws Exception {
+    Side mount(Path at, boolean exclusive, Transport transport, MountFlag... flags) throws Exception {
         var side = new Side(at);
         side.client = volume.mount(side);
         side.registered.get(60, TimeUnit.SECONDS);
-        side.session = FuseSession.start(new FuseSession.Settings(at, MountOptions.of("two-mounts"), transport, CpuLatency.OFF,
+        side.session = FuseSession.start(new FuseSession.Settings(at, MountOptions.of("two-mounts", flags), transport, CpuLatency.OFF,
                 fsid, () -> side.client.status().rid(), new FuseSession.Locks(side, side.client::leaseEndNanos, exclusive)),
                 side.client, side.meters, _ -> {});
         return side;

@@ -39,16 +39,31 @@ public final class Durability {
         return gateway;
     }
 
+    /// Whether this close(2) does.
+    boolean gatewayWantsAtClose(Request request) {
+        return gateway && !isOfRestore(request);
+    }
+
     /// Whether the option `gateway` makes a change other than a write wait for a commit. Ask after the change.
     ///
     /// @param file the file that the call has opened, or whose attributes it has changed; 0 for the other calls on names
     boolean gatewayWants(Request request, long file) {
-        if (!gateway || file == 0) {
-            return gateway;
+        if (!gateway || isOfRestore(request)) {
+            return false;
         }
         // A crash takes a file without a name anyway. SMB promises nothing for a file until its close, which commits.
-        return !request.calls.known.isUnlinked(file)
-                && !(request.caller.isSamba() && request.calls.handles.awaitsClose(file, request.caller.pid()));
+        return file == 0 || (!request.calls.known.isUnlinked(file)
+                && !(request.caller.isSamba() && request.calls.handles.awaitsClose(file, request.caller.pid())));
+    }
+
+    /// A caller from outside the node's PID namespace has no number, and so cannot be told from others.
+    private static boolean isOfRestore(Request request) {
+        for (var guard : request.calls.handles.guards()) {
+            if (guard.getDefersCommits() && guard.getPid() != 0 && guard.getPid() == request.buffer.pid()) {
+                return true;
+            }
+        }
+        return false;
     }
 
     /// `dirsync` covers xattrs for S3 gateways, which keep tags and locks there and never call fsync.

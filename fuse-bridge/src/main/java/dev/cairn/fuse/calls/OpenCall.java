@@ -127,7 +127,7 @@ final class OpenCall implements Call {
         Call unlock = calls.has(POSIX_LOCKS) ? LockCall.flush(request) : () -> {};
         return () -> {
             unlock.serve();
-            if (calls.durability.commitsAtClose() && calls.handles.writes(handle)) request.commit();
+            if (calls.durability.gatewayWantsAtClose(request) && calls.handles.writes(handle)) request.commit();
             // This does not count as telling the handle: a child that closes its inherited copy ignores the error.
             if (calls.losses.isUntold(handle) && calls.handles.writes(handle)) throw Errno.EIO.failure();
             Errno failed = takeWriteBackError(calls, handle);

@@ -116,6 +116,8 @@ public final class RestoreExecutor {
                 throw new IOException(readable + " has been replaced since the plan: run the restore again");
             }
             losses = new LossGuard(request -> AdminIoctl.call(guardFd, plan.scope.root(), request.build()));
+            // The restore syncs at its end. On a gateway's mount, each file would otherwise wait for several commits.
+            guard(RestoreGuard.newBuilder());
             if (plan.removesFirst()) {
                 readSourcesFirst();
             }
@@ -431,7 +433,8 @@ public final class RestoreExecutor {
     }
 
     private void guard(RestoreGuard.Builder guard) throws IOException {
-        var reply = AdminIoctl.call(guardFd, plan.scope.root(), AdminRequest.newBuilder().setRestoreGuard(guard).build());
+        var reply = AdminIoctl.call(guardFd, plan.scope.root(), AdminRequest.newBuilder().setRestoreGuard(guard.setDefersCommits(true))
+                .build());
         require(-reply.getErrno());
     }
 
