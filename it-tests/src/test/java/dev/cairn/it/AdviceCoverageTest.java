@@ -52,8 +52,6 @@ class AdviceCoverageTest {
 
     /// This list only shrinks.
     private static final List<Cases> UNTRIED = List.of(
-            // They need millions of extents, or billions of snapshots. HeapLowTest and NumbersLowTest check their rules.
-            on(EVERY_KIND, Name.HEAP_LOW, Name.NUMBERS_LOW),
             // They need hosts with gateways. A shared address is meant for a cluster, and is tried there.
             on(ONE_MACHINE, Name.ADDRESS_NO_HOLDER, Name.ADDRESS_NO_STANDBY, Name.GATEWAY_FAILING),
             // They need a second bad sector under a repair of the metadata, or reads that hang for ten minutes.

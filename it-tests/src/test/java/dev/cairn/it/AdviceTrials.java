@@ -95,7 +95,13 @@ final class AdviceTrials {
             trial(EVERY_KIND, DiskTrials::rottenCopy, Name.BAD_BLOCKS),
             trial(EVERY_KIND, DiskTrials::lateScrub, Name.SCRUB_OVERDUE));
 
-    static final List<Trial> ALL = Stream.of(OF_FILES, OF_SPACE, OF_NODES, OF_SLOTS, OF_DISKS, OF_TIME).flatMap(List::stream).toList();
+    /// These leave the volume old.
+    static final List<Trial> OF_AGE = List.of(
+            trial(EVERY_KIND, AgeTrials::fewNumbersLeft, Name.NUMBERS_LOW),
+            trial(EVERY_KIND, AgeTrials::manyFreeExtents, Name.HEAP_LOW));
+
+    static final List<Trial> ALL =
+            Stream.of(OF_FILES, OF_SPACE, OF_NODES, OF_SLOTS, OF_DISKS, OF_TIME, OF_AGE).flatMap(List::stream).toList();
 
     private AdviceTrials() {}
 

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// Runs the [AdviceTrials] on real nodes. `-Dcairn.conditions=REGEX` runs only the trials of the matching conditions.
 @Tag("slow")
@@ -99,6 +100,24 @@ class ConditionAdviceTest {
     @Tag("cluster")
     void time_on_a_cluster() throws Exception {
         run(AdviceTrials.OF_TIME, Kind.CLUSTER);
+    }
+
+    @Test
+    void age_on_a_pair() throws Exception {
+        run(AdviceTrials.OF_AGE, Kind.PAIR);
+    }
+
+    @Test
+    void age_on_own_disks() throws Exception {
+        run(AdviceTrials.OF_AGE, Kind.OWN_DISKS);
+    }
+
+    /// Three nodes need minutes to pass the large state on and to restart with it.
+    @Test
+    @Tag("cluster")
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
+    void age_on_a_cluster() throws Exception {
+        run(AdviceTrials.OF_AGE, Kind.CLUSTER);
     }
 
     private static void run(List<AdviceTrials.Trial> trials, Kind kind) throws Exception {

@@ -15,7 +15,7 @@ import java.util.stream.Stream;
 
 /// A cluster of real nodes with disks of their own, made by the commands that an operator types. Closing it ends and removes them all.
 public final class OwnedCluster implements AutoCloseable {
-    private static final Duration COMMAND_WITHIN = Duration.ofMinutes(2);
+    static final Duration COMMAND_WITHIN = Duration.ofMinutes(2);
     private static final Map<String, String> SMALL_JVM = Map.of("CAIRN_HEAP", "384m " + TestVolume.QUICK_START);
 
     public final Scratch scratch = new Scratch();
