@@ -39,7 +39,7 @@ public final class Durability {
         return gateway;
     }
 
-    /// Whether this close(2) does.
+    /// Whether this request's close(2) waits for a commit.
     boolean gatewayWantsAtClose(Request request) {
         return gateway && !isOfRestore(request);
     }
