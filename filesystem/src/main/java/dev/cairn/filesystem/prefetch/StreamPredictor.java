@@ -24,6 +24,8 @@ final class StreamPredictor {
     /// No cache evens reads out, as it does writes. So a disk needs its next stripe while the program still waits for another disk.
     /// That other disk is not counted, which leaves two disks nearby to the kernel's read-ahead.
     private static final int STRIPES_OF_DISK = 2;
+    /// The kernel's read-ahead fills any link with a shorter round trip. A lead for it would gain nothing, and each piece costs a copy.
+    private static final long NEAR_ROUND_TRIP_NANOS = Duration.ofMillis(1).toNanos();
     /// A stream that has rested for so long leaves its part of the window to the others.
     private static final long IDLE_NANOS = Duration.ofSeconds(5).toNanos();
 
@@ -132,8 +134,9 @@ final class StreamPredictor {
 
     private long leadBytes(Stream stream, Device device) {
         long stripeNanos = pieceNanos == Long.MAX_VALUE ? 0 : pieceNanos * device.k * (StreamWindow.STRIPE_BYTES / PIECE_BYTES);
+        long roundTripNanos = device.roundTripNanos < NEAR_ROUND_TRIP_NANOS ? 0 : device.roundTripNanos;
         // The caches of a disk and its machine answer some reads at once, so the shortest time may be too short.
-        long bytes = window.bytes(new StreamWindow.Path(STRIPES_OF_DISK * (device.disks - 1), device.roundTripNanos,
+        long bytes = window.bytes(new StreamWindow.Path(STRIPES_OF_DISK * (device.disks - 1), roundTripNanos,
                 Math.max(stripeNanos, Throughput.TARGET_DELAY_NANOS / 2)));
         long sharers = streams.stream().filter(other -> other.isProven() && other.endByte < other.file.bytes).count();
         // The kernel's own read-ahead is a part of the window.

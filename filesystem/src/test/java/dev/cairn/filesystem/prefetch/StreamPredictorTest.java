@@ -144,8 +144,9 @@ class StreamPredictorTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"1, 3000", "2, 25", "2, 250"})
-    void one_or_two_disks_nearby_are_left_to_the_kernel(int diskCount, long mibPerSecond) {
+    @CsvSource({"1, 3000, 0", "2, 25, 0", "2, 250, 0", "2, 250, 500", "2, 1000, 200"})
+    void one_or_two_disks_nearby_are_left_to_the_kernel(int diskCount, long mibPerSecond, long roundTripMicros) {
+        roundTripNanos = roundTripMicros * 1000;
         disks = diskCount;
         diskMibPerSecond = mibPerSecond;
 
