@@ -7,7 +7,7 @@ import java.util.Optional;
 import java.util.function.ToDoubleFunction;
 
 /// Decides which jobs run side by side. Tests of real nodes wait for leases and timeouts for much of their time, so there is one lane
-/// more than there are CPUs. Two further lanes open while the running jobs leave CPU time unused.
+/// more than there are CPUs. Two further lanes take jobs that fit into the CPU time which the running ones leave unused.
 ///
 /// @param load says how many CPUs a job keeps busy on average
 record Lanes(int cpus, ToDoubleFunction<Job> load) {
@@ -17,10 +17,13 @@ record Lanes(int cpus, ToDoubleFunction<Job> load) {
     /// @param waiting the most urgent job comes first
     /// @return empty when a running job has to end first
     Optional<Job> next(List<Job> waiting, Collection<Job> running) {
-        int lanes = Math.min(cpus + 1, 4) + (running.stream().mapToDouble(load).sum() < cpus * 0.9 ? FURTHER_LANES : 0);
-        if (running.size() >= lanes || waiting.isEmpty()) {
-            return Optional.empty();
-        }
+        int lanes = Math.min(cpus + 1, 4);
+        double unusedCpus = cpus - running.stream().mapToDouble(load).sum();
+        return candidate(waiting, running).filter(job -> running.size() < lanes
+                || (running.size() < lanes + FURTHER_LANES && load.applyAsDouble(job) <= unusedCpus));
+    }
+
+    private Optional<Job> candidate(List<Job> waiting, Collection<Job> running) {
         List<Kind> busy = running.stream().map(Job::kind).toList();
         boolean computes = busy.contains(Kind.DETERMINISTIC);
         Optional<Job> computing = waiting.stream().filter(job -> job.kind() == Kind.DETERMINISTIC).findFirst();

@@ -94,7 +94,7 @@ class RotationTest {
             var waiting = new ArrayList<>(realJobs);
             Collections.shuffle(waiting, random);
             var running = new ArrayList<Job>();
-            double load = seed % 2 == 0 ? 1 : 0.2;
+            double load = List.of(1.0, 0.2, 0.55).get(seed % 3);
             var lanes = new Lanes(2, _ -> load);
             int runningMax = 0;
             while (!waiting.isEmpty()) {
@@ -107,7 +107,7 @@ class RotationTest {
                     assertThat(kinds).isIn(List.of(Kind.EXCLUSIVE), List.of(Kind.EXCLUSIVE, Kind.DETERMINISTIC));
                 }
             }
-            assertThat(runningMax).as("jobs that mostly wait get further lanes").isEqualTo(load < 1 ? 5 : 3);
+            assertThat(runningMax).as("only jobs that fit into the CPUs get further lanes").isEqualTo(load < 0.5 ? 5 : 3);
         }
     }
 
