@@ -135,11 +135,12 @@ final class CompactionDesk {
         surveyedUsage = usage;
         surveyAtTick = ticks + SURVEY_TICKS_MIN + map.chunkCount() / CHUNKS_PER_TICK;
         var spread = new Spread(map.devices(), map.policy(), unixSeconds.getAsLong());
+        boolean lackedBlocks = !takenAtStart.isEmpty() && !withheld.hasRound() && !withheld.isOvertakenBySnapshot();
         if (changed || !withheld.hasRound() || isRoundOver()) {
-            endRound(withheld, !changed && !withheld.isOvertakenBySnapshot());
+            endRound(withheld, !changed && withheld.hasRound());
         }
-        if (endAtTick != Long.MAX_VALUE) {
-            // The worker's last freed blocks would otherwise wait for their discards.
+        if (lackedBlocks || endAtTick != Long.MAX_VALUE) {
+            // The gaps that the next round needs, or the worker's last freed blocks, would otherwise wait for their discards.
             draft.askBack(0, false, true);
         }
         if (spread.usableDrives() == 0) {

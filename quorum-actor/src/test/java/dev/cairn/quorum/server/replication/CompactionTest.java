@@ -5,6 +5,7 @@ import static dev.cairn.quorum.server.replication.PlacedVolume.RID;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
@@ -454,6 +455,42 @@ class CompactionTest {
         long free = pools.dataFree().blocks();
         assertThat(volume.write(free)).isEqualTo(free);
         assertThat(volume.followRound(0).getBlocksList()).isEmpty();
+    }
+
+    @Test
+    void rounds_that_programs_have_ended_do_not_count_as_failures() {
+        make("4+2", 1, 8);
+        perforate(20, 0.4, 1);
+        var gaps = pools.dataFree().toList();
+        for (int rounds = 0; rounds < 8; rounds++) {
+            assertThat(verdict()).as("after %d rounds", rounds).isEqualTo(Verdict.AFTER_COMPACTION);
+            assertThat(volume.followRound(0).getBlocksList()).isNotEmpty();
+            volume.write(Extent.blocks(gaps));
+            gaps.forEach(volume::delete);
+        }
+        settle();
+        assertThat(verdict()).isEqualTo(Verdict.FITS);
+    }
+
+    @Test
+    void a_round_without_free_blocks_recalls_the_gaps_that_await_their_discards() {
+        make("4+2", 1, 8);
+        perforate(20, 0.4, 1);
+        volume.join(RID + 1);
+        var gaps = pools.dataFree().toList();
+        volume.fill(1);
+        var other = HolderId.mount(RID + 1);
+        gaps.forEach(gap -> pools.freeDataInto(other, gap));
+        var recalled = new ArrayList<Long>();
+        volume.afterTick = () -> volume.draft.take().sends().stream().filter(message -> message.getGiveBackSpace().getData())
+                .forEach(message -> recalled.add(message.getRid()));
+        assertThat(verdict()).isEqualTo(Verdict.AFTER_COMPACTION);
+        assertThat(recalled).as("before the worker has asked for blocks").isEmpty();
+        Extent.of(volume.followRound(0).getBlocksList()).forEach(range -> pools.dataShare(other)
+                .within(range.start(), range.end(), Integer.MAX_VALUE).forEach(gap -> pools.returnData(other, gap)));
+        assertThat(volume.write(1)).isOne();
+        assertThat(verdict()).isEqualTo(Verdict.AFTER_COMPACTION);
+        assertThat(recalled).contains(RID + 1);
     }
 
     @Test
