@@ -17,10 +17,12 @@ import org.junit.jupiter.api.Test;
 @Tag("cluster")
 class FullSystemDiskTest {
     private static final String NEEDS_ALL = "survives +any one device; without one of its machines it stops";
+    /// The script stops after a time and not after a count, so that only a stalled fsync can make it late.
     private static final String COMMITS = """
-            import os, sys
+            import os, sys, time
             fd = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT | os.O_APPEND)
-            for _ in range(500):
+            end = time.monotonic() + 3
+            while time.monotonic() < end:
                 os.write(fd, b"x" * 100)
                 os.fsync(fd)
             """;
@@ -47,7 +49,8 @@ class FullSystemDiskTest {
             // The slot goes out only when its journal has used up the space that it has allocated ahead.
             Scratch.await(Duration.ofMinutes(5), "the journal's failure", () -> {
                 TestVolume.shell("cat /dev/zero >> " + ballast);
-                TestVolume.run(Duration.ofMinutes(1), Map.of(), "python3", "-c", COMMITS, a.mount.resolve("log").toString()).orFail();
+                var ran = TestVolume.run(Duration.ofSeconds(45), Map.of(), "python3", "-c", COMMITS, a.mount.resolve("log").toString());
+                assertThat(ran.code()).as(() -> ran.err() + "\n" + a.status()).isZero();
                 return c.status().contains("slot-out");
             });
             for (var machine : List.of(a, b, c)) {
