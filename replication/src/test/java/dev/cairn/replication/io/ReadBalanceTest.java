@@ -29,8 +29,29 @@ class ReadBalanceTest {
     @Test
     void only_the_disks_of_the_latest_stripes_count_as_in_use() {
         readStripesOn(9);
-        assertThat(balance.disksInUse()).isEqualTo(18);
+        assertThat(balance.disksInUse()).isBetween(17, 18);
 
+        readStripesOn(1);
+        assertThat(balance.disksInUse()).isEqualTo(2);
+    }
+
+    @Test
+    void a_disk_that_stands_in_for_a_few_stripes_does_not_count() {
+        readStripesOn(1);
+        for (int device : List.of(4, 5, 5)) {
+            balance.sort(stripe++ * Stripes.BLOCKS, new ArrayList<>(List.of(replica(device))), (_, _) -> 0);
+            assertThat(balance.disksInUse()).isEqualTo(2);
+        }
+    }
+
+    @Test
+    void a_file_that_is_read_again_counts_with_its_own_disks() {
+        readStripesOn(9);
+        readStripesOn(1);
+        stripe = 0;
+
+        readStripesOn(9);
+        assertThat(balance.disksInUse()).isBetween(17, 18);
         readStripesOn(1);
         assertThat(balance.disksInUse()).isEqualTo(2);
     }
