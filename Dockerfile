@@ -8,9 +8,11 @@ ARG BASE=debian:13-slim
 FROM $BASE AS tools
 # Java's packages fail to install if a slim image has dropped this directory.
 RUN mkdir -p /usr/share/man/man1 && apt-get update \
-    && apt-get install -y --no-install-recommends openjdk-25-jdk-headless maven asciidoctor binutils
+    && apt-get install -y --no-install-recommends openjdk-25-jdk-headless ca-certificates curl asciidoctor binutils
 
 FROM tools AS package
+# Debian's Maven is too old, so mvnw fetches one. A site may name its own Maven repository for that.
+ARG MVNW_REPOURL
 COPY . /src
 # The package is unpacked here. Installing it in the last stage would need BuildKit, and a slim image's dpkg would drop the manual.
 # A layer keeps only whole seconds, and an AOT cache is valid only with its JAR's exact time. dpkg-deb gives the JAR such a time.

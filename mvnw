@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs Maven on the JDK 25 that the launcher finds. It prefers the machine's Maven, which knows the site's mirrors and proxies.
-# Without one of version 3.8 or later, it fetches the Maven of .mvn/wrapper/maven-wrapper.properties, and checks its sum.
+# Without one of version 3.10 or later, it fetches the Maven of .mvn/wrapper/maven-wrapper.properties, and checks its sum.
 #
 #   MVNW_REPOURL      a Maven repository to fetch it from instead
 #   MAVEN_USER_HOME   where it is kept, default ~/.m2
@@ -12,7 +12,7 @@ root=$(dirname -- "$(readlink -f -- "$0")")
 JAVA_HOME=$("$root/cairn" java-home)
 MAVEN_OPTS="--enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow ${MAVEN_OPTS-}"
 export JAVA_HOME MAVEN_OPTS
-if command -v mvn >/dev/null && ! mvn -B -v 2>/dev/null | grep -qE 'Apache Maven (2|3\.[0-7])\.'; then exec mvn "$@"; fi
+if command -v mvn >/dev/null && ! mvn -B -v 2>/dev/null | grep -qE 'Apache Maven (2|3\.[0-9])\.'; then exec mvn "$@"; fi
 
 property() { sed -n "s/^$1=//p" "$root/.mvn/wrapper/maven-wrapper.properties"; }
 url=$(property distributionUrl) sum=$(property distributionSha256Sum)
@@ -23,7 +23,7 @@ if [ ! -d "$maven" ]; then (
     mkdir -p "${maven%/*}"
     new=$(mktemp -d "$maven.XXXXXX")
     trap 'rm -rf "$new"' EXIT
-    remedy="install Maven 3.8 or later (Debian: apt-get install maven), or set MVNW_REPOURL to a Maven repository"
+    remedy="install Maven 3.10 or later, or set MVNW_REPOURL to a Maven repository"
     if command -v curl >/dev/null; then curl -fsSL "$url"; else wget -qO - "$url"; fi >"$new/archive" || die "cannot fetch $url: $remedy"
     [ "$(sha256sum <"$new/archive")" = "$sum  -" ] || die "$url has another checksum than the pinned one: $remedy"
     tar -xzf "$new/archive" --no-same-owner --strip-components=1 -C "$new"

@@ -39,33 +39,33 @@
 
     <scala.binary>2.13</scala.binary>
     <pekko.version>1.7.0</pekko.version>
-    <ratis.version>3.3.0</ratis.version>
-    <protobuf.version>4.36.2</protobuf.version>
-    <netty.version>4.2.21.Final</netty.version>
+    <ratis.version>3.3.1</ratis.version>
+    <protobuf.version>4.37.1</protobuf.version>
+    <netty.version>4.2.22.Final</netty.version>
     <!-- The one that Netty is compiled against. -->
-    <tcnative.version>2.0.85.Final</tcnative.version>
-    <micrometer.version>1.18.0</micrometer.version>
+    <tcnative.version>2.0.86.Final</tcnative.version>
+    <micrometer.version>1.18.1</micrometer.version>
     <!-- The one that Pekko is compiled against. 2.x needs jdk.internal.misc exported, or Artery ends at its start. -->
     <agrona.version>1.22.0</agrona.version>
-    <lz4.version>1.14.1</lz4.version>
+    <lz4.version>1.17.1</lz4.version>
     <picocli.version>4.7.7</picocli.version>
     <!-- Of protobuf-java-util, which names one that is too old for the tests' S3 server. -->
     <gson.version>2.15.0</gson.version>
-    <awssdk.version>2.59.7</awssdk.version>
+    <awssdk.version>2.61.10</awssdk.version>
     <tink.version>1.24.0</tink.version>
-    <zstd.version>1.6.0-2</zstd.version>
-    <h2.version>2.5.252</h2.version>
+    <zstd.version>1.6.0-3</zstd.version>
+    <h2.version>2.6.260</h2.version>
     <jspecify.version>1.0.1</jspecify.version>
     <slf4j.version>2.0.20</slf4j.version>
-    <logback.version>1.6.8</logback.version>
+    <logback.version>1.6.10</logback.version>
+    <!-- jqwik is an engine for the platform of JUnit 5. From 1.10 on it prints unrelated text into the tests' output. -->
     <junit.version>5.14.5</junit.version>
     <jqwik.version>1.9.3</jqwik.version>
     <assertj.version>3.27.7</assertj.version>
-    <awaitility.version>4.4.0</awaitility.version>
-    <archunit.version>1.5.0</archunit.version>
-    <s3proxy.version>3.1.0</s3proxy.version>
-    <jclouds.version>2.7.0</jclouds.version>
-    <jacoco.version>0.8.14</jacoco.version>
+    <awaitility.version>4.4.1</awaitility.version>
+    <archunit.version>1.5.1</archunit.version>
+    <s3proxy.version>4.4.0</s3proxy.version>
+    <jacoco.version>0.8.16</jacoco.version>
     <jmh.version>1.37</jmh.version>
 
     <!-- What every JVM of Cairn is started with; the manifest of the node JAR grants native access by itself. -->
@@ -96,7 +96,8 @@
       <dependency><groupId>com.google.code.gson</groupId><artifactId>gson</artifactId><version>${gson.version}</version></dependency>
       <dependency><groupId>org.apache.ratis</groupId><artifactId>ratis-server</artifactId><version>${ratis.version}</version></dependency>
       <dependency><groupId>org.apache.ratis</groupId><artifactId>ratis-grpc</artifactId><version>${ratis.version}</version></dependency>
-      <dependency><groupId>org.apache.ratis</groupId><artifactId>ratis-metrics-default</artifactId><version>${ratis.version}</version></dependency>
+      <!-- This module only adapts the metrics, so it need not have the same patch version. -->
+      <dependency><groupId>org.apache.ratis</groupId><artifactId>ratis-metrics-default</artifactId><version>3.3.0</version></dependency>
       <dependency><groupId>io.netty</groupId><artifactId>netty-handler</artifactId><version>${netty.version}</version></dependency>
       <dependency><groupId>io.micrometer</groupId><artifactId>micrometer-core</artifactId><version>${micrometer.version}</version></dependency>
       <dependency><groupId>io.micrometer</groupId><artifactId>micrometer-registry-prometheus</artifactId><version>${micrometer.version}</version></dependency>
@@ -119,14 +120,14 @@
         <exclusions>
           <exclusion><groupId>com.azure</groupId><artifactId>*</artifactId></exclusion>
           <exclusion><groupId>com.google.cloud</groupId><artifactId>*</artifactId></exclusion>
-          <exclusion><groupId>com.google.auto.service</groupId><artifactId>*</artifactId></exclusion>
-          <exclusion><groupId>com.amazonaws</groupId><artifactId>*</artifactId></exclusion>
+          <exclusion><groupId>io.grpc</groupId><artifactId>*</artifactId></exclusion>
+          <exclusion><groupId>org.apache.sshd</groupId><artifactId>*</artifactId></exclusion>
           <exclusion><groupId>software.amazon.awssdk</groupId><artifactId>*</artifactId></exclusion>
           <exclusion><groupId>io.opentelemetry</groupId><artifactId>*</artifactId></exclusion>
-          <exclusion><groupId>org.apache.jclouds</groupId><artifactId>jclouds-allblobstore</artifactId></exclusion>
+          <exclusion><groupId>com.github.openstack4j.core</groupId><artifactId>*</artifactId></exclusion>
+          <exclusion><groupId>com.github.openstack4j.core.connectors</groupId><artifactId>*</artifactId></exclusion>
         </exclusions>
       </dependency>
-      <dependency><groupId>org.apache.jclouds.api</groupId><artifactId>s3</artifactId><version>${jclouds.version}</version></dependency>
       <dependency><groupId>org.openjdk.jmh</groupId><artifactId>jmh-core</artifactId><version>${jmh.version}</version></dependency>
       <dependency><groupId>org.openjdk.jmh</groupId><artifactId>jmh-generator-annprocess</artifactId><version>${jmh.version}</version></dependency>
     </dependencies>
@@ -145,9 +146,9 @@
     <pluginManagement>
       <plugins>
         <plugin><artifactId>maven-clean-plugin</artifactId><version>3.5.0</version></plugin>
-        <plugin><artifactId>maven-resources-plugin</artifactId><version>3.3.1</version></plugin>
+        <plugin><artifactId>maven-resources-plugin</artifactId><version>3.5.0</version></plugin>
         <plugin>
-          <artifactId>maven-compiler-plugin</artifactId><version>3.14.0</version>
+          <artifactId>maven-compiler-plugin</artifactId><version>3.16.0</version>
           <configuration>
             <parameters>true</parameters>
             <compilerArgs><arg>-Xlint:all,-processing,-serial,-restricted,-this-escape,-classfile,-preview</arg></compilerArgs>
@@ -155,7 +156,7 @@
         </plugin>
         <!-- For IDEs and a plain "mvn test". ./test starts the tests itself, several JVMs at a time. -->
         <plugin>
-          <artifactId>maven-surefire-plugin</artifactId><version>3.5.6</version>
+          <artifactId>maven-surefire-plugin</artifactId><version>3.7.0</version>
           <configuration>
             <argLine>${cairn.jvm.args} -Xmx3g ${cairn.test.jvm.args}</argLine>
             <includes><include>**/*Test.java</include></includes>
@@ -164,31 +165,45 @@
           </configuration>
         </plugin>
         <plugin>
-          <artifactId>maven-jar-plugin</artifactId><version>3.4.2</version>
+          <artifactId>maven-jar-plugin</artifactId><version>3.5.1</version>
           <!-- The node's JAR is made of these, and the tests need it. -->
           <executions><execution><id>default-jar</id><phase>process-classes</phase></execution></executions>
           <!-- None of them is shipped, so compressing them would only cost time. -->
           <configuration><archive><compress>false</compress></archive></configuration>
         </plugin>
-        <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version></plugin>
+        <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.11.0</version></plugin>
         <!-- deploy/package calls it for the SBOM. -->
         <plugin>
-          <groupId>org.cyclonedx</groupId><artifactId>cyclonedx-maven-plugin</artifactId><version>2.9.1</version>
+          <groupId>org.cyclonedx</groupId><artifactId>cyclonedx-maven-plugin</artifactId><version>2.9.3</version>
           <configuration><projectType>application</projectType><outputFormat>json</outputFormat><includeProvidedScope>false</includeProvidedScope></configuration>
         </plugin>
-        <plugin><artifactId>maven-install-plugin</artifactId><version>3.1.4</version></plugin>
-        <plugin><artifactId>maven-shade-plugin</artifactId><version>3.6.1</version></plugin>
-        <plugin><groupId>org.codehaus.mojo</groupId><artifactId>exec-maven-plugin</artifactId><version>3.5.1</version></plugin>
+        <plugin><artifactId>maven-install-plugin</artifactId><version>3.2.0</version></plugin>
+        <plugin><artifactId>maven-shade-plugin</artifactId><version>3.6.2</version></plugin>
+        <plugin><groupId>org.codehaus.mojo</groupId><artifactId>exec-maven-plugin</artifactId><version>3.8.1</version></plugin>
         <plugin>
-          <groupId>io.github.ascopes</groupId><artifactId>protobuf-maven-plugin</artifactId><version>3.10.2</version>
-          <configuration><protocVersion>${protobuf.version}</protocVersion></configuration>
+          <groupId>io.github.ascopes</groupId><artifactId>protobuf-maven-plugin</artifactId><version>5.1.14</version>
+          <configuration><protoc>${protobuf.version}</protoc></configuration>
         </plugin>
       </plugins>
     </pluginManagement>
     <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId><version>3.8.0</version>
+        <inherited>false</inherited>
+        <executions>
+          <execution>
+            <goals><goal>enforce</goal></goals>
+            <configuration>
+              <rules>
+                <requireMavenVersion><version>[3.10,)</version><message>Cairn needs Maven 3.10 or later: run ./mvnw, which fetches it.</message></requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <!-- Maven may run on an older JDK; the code is compiled and tested by an installed JDK 25, found by itself. -->
       <plugin>
-        <artifactId>maven-toolchains-plugin</artifactId><version>3.2.0</version>
+        <artifactId>maven-toolchains-plugin</artifactId><version>3.3.0</version>
         <executions>
           <execution>
             <!-- Maven prints the id in the line that says what failed, so it says what to do. -->

@@ -27,9 +27,10 @@
           <compilerArgs combine.self="override"/>
         </configuration>
         <dependencies>
-          <!-- Maven 3.8 cannot load version 2.15 of this adapter. -->
-          <dependency><groupId>org.codehaus.plexus</groupId><artifactId>plexus-compiler-eclipse</artifactId><version>2.13.0</version></dependency>
-          <dependency><groupId>org.eclipse.jdt</groupId><artifactId>ecj</artifactId><version>3.43.0</version></dependency>
+          <!-- The adapter needs the API of its own version. -->
+          <dependency><groupId>org.codehaus.plexus</groupId><artifactId>plexus-compiler-api</artifactId><version>2.17.1</version></dependency>
+          <dependency><groupId>org.codehaus.plexus</groupId><artifactId>plexus-compiler-eclipse</artifactId><version>2.17.1</version></dependency>
+          <dependency><groupId>org.eclipse.jdt</groupId><artifactId>ecj</artifactId><version>3.47.0</version></dependency>
         </dependencies>
       </plugin>
     </plugins>

@@ -31,7 +31,7 @@ class DeployTest {
             END
             cat >jdk/bin/mvn <<'END'
             #!/bin/sh
-            [ "$2" != -v ] || exec echo "Apache Maven ${MAVEN:-3.8.7}"
+            [ "$2" != -v ] || exec echo "Apache Maven ${MAVEN:-3.10.0}"
             echo '[INFO] Building node 1.0    [9/9]'
             echo "jar$BROKEN" >node/target/cairn-node.jar.new
             [ -z "$BROKEN" ] || { echo '[ERROR] disk full'; exit 1; }
@@ -64,8 +64,8 @@ class DeployTest {
     void a_maven_that_is_too_old_for_the_build_is_passed_over() {
         assertThat(run(SOURCE_TREE + """
                 cp -r "$REPOSITORY/.mvn" .
-                MAVEN=3.6.3 MAVEN_USER_HOME=$PWD/m2 MVNW_REPOURL=file://$PWD/none ./mvnw validate || echo refused"""))
-                .contains("install Maven 3.8 or later", "refused").doesNotContain("Building");
+                MAVEN=3.9.16 MAVEN_USER_HOME=$PWD/m2 MVNW_REPOURL=file://$PWD/none ./mvnw validate || echo refused"""))
+                .contains("install Maven 3.10 or later", "refused").doesNotContain("Building");
     }
 
     @Test

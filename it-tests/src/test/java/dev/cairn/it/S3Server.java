@@ -1,39 +1,36 @@
 package dev.cairn.it;
 
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Properties;
-import org.gaul.s3proxy.AuthenticationType;
 import org.gaul.s3proxy.S3Proxy;
-import org.gaul.s3proxy.nio2blob.FilesystemNio2BlobProviderMetadata;
-import org.jclouds.ContextBuilder;
-import org.jclouds.blobstore.BlobStore;
-import org.jclouds.blobstore.BlobStoreContext;
+import org.gaul.s3proxy.auth.AuthenticationType;
+import org.gaul.s3proxy.blobstore.BlobStore;
+import org.gaul.s3proxy.nio2blob.FilesystemNio2BlobStore;
+import software.amazon.awssdk.services.s3.model.PutObjectRequest;
 
 /// A real S3 server in the test's JVM, with a directory behind it and one bucket to begin with.
 final class S3Server implements AutoCloseable {
     static final String BUCKET = "archive", ACCESS_KEY = "cairn", SECRET_KEY = "the secret of the tests";
 
     private final Path dir;
-    private final BlobStoreContext context;
+    private final BlobStore blobs;
     private S3Proxy server;
     private int port;
 
     /// @param dir is made when it is missing; what is in it is there again
     S3Server(Path dir) throws Exception {
         this.dir = Files.createDirectories(dir);
-        var settings = new Properties();
-        settings.setProperty("jclouds.filesystem.basedir", dir.toString());
-        context = ContextBuilder.newBuilder(new FilesystemNio2BlobProviderMetadata()).credentials(ACCESS_KEY, SECRET_KEY).overrides(settings).buildView(BlobStoreContext.class);
-        blobs().createContainerInLocation(null, BUCKET);
+        blobs = new FilesystemNio2BlobStore(dir.toString());
+        if (!blobs.containerExists(BUCKET)) blobs.createContainer(BUCKET);
         start();
     }
 
     /// Begins to answer again, where it did before.
     void start() throws Exception {
-        server = S3Proxy.builder().blobStore(blobs()).endpoint(URI.create("http://127.0.0.1:" + port))
+        server = S3Proxy.builder().blobStore(blobs).endpoint(URI.create("http://127.0.0.1:" + port))
                 .awsAuthentication(AuthenticationType.AWS_V4, ACCESS_KEY, SECRET_KEY).build();
         server.start();
         port = server.getPort();
@@ -54,7 +51,12 @@ final class S3Server implements AutoCloseable {
 
     /// The bucket from behind, as somebody sees it who changes what is in it.
     BlobStore blobs() {
-        return context.getBlobStore();
+        return blobs;
+    }
+
+    void put(String key, byte[] bytes) {
+        blobs.putBlob(PutObjectRequest.builder().bucket(BUCKET).key(key).contentLength((long) bytes.length).build(),
+                new ByteArrayInputStream(bytes));
     }
 
     /// The file that holds an object's bytes.
@@ -78,7 +80,7 @@ final class S3Server implements AutoCloseable {
         } catch (Exception e) {
             throw new IOException("the S3 server does not stop", e);
         } finally {
-            context.close();
+            blobs.close();
         }
     }
 }

@@ -142,8 +142,7 @@ class S3StoreTest {
     @Test
     void an_object_that_somebody_has_shortened_is_damaged() throws Exception {
         store.put("changed", Contents.of(bytes(1000)));
-        var bucket = server.blobs();
-        bucket.putBlob(S3Server.BUCKET, bucket.blobBuilder("volume/one/changed").payload(bytes(500)).build());
+        server.put("volume/one/changed", bytes(500));
         assertThat(failure(() -> read(store, "changed", 0, 1000)).kind()).isEqualTo(Kind.DAMAGED);
         assertThat(failure(() -> read(store, "changed", 600, 100)).kind()).isEqualTo(Kind.DAMAGED);
     }

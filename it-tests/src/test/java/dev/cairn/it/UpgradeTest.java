@@ -67,8 +67,7 @@ class UpgradeTest {
             var bucket = scratch.dir.resolve("bucket");
             try (var files = Files.walk(bucket)) {
                 for (var file : files.filter(Files::isRegularFile).toList()) {
-                    var object = server.blobs().blobBuilder(bucket.relativize(file).toString()).payload(Files.readAllBytes(file));
-                    server.blobs().putBlob(S3Server.BUCKET, object.build());
+                    server.put(bucket.relativize(file).toString(), Files.readAllBytes(file));
                 }
             }
             python(scratch, "scenarios.py", Map.of("AWS_ACCESS_KEY_ID", S3Server.ACCESS_KEY, "AWS_SECRET_ACCESS_KEY", S3Server.SECRET_KEY),

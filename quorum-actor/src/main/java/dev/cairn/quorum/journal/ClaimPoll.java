@@ -24,7 +24,7 @@ import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 /// slot's has the entry too, which is also why Raft's elections are safe. So if this slot's log has no later claim, none was committed.
 /// The leader has to be among the majority, as for an entry, because the leader is the one who declares this slot dead.
 ///
-/// The read index of Ratis 3.3.0 would not do: it asks nobody while the commit index is one that has been confirmed before.
+/// The read index of Ratis 3.3 would not do: it asks nobody while the commit index is one that has been confirmed before.
 final class ClaimPoll implements AutoCloseable {
     /// This slot's log, which has no later claim up to its end.
     record OwnLog(Holding holding, RaftPeerId leader, Set<RaftPeerId> voters) {

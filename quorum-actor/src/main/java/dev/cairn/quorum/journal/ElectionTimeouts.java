@@ -9,7 +9,7 @@ import org.apache.ratis.util.TimeDuration;
 
 /// Gives Ratis timeouts that follow the [ElectionPatience]. Heartbeats and the detection of a dead leader keep their pace.
 ///
-/// Ratis 3.3.0 asks for its timeouts at each use, but has no call that changes them. So this object replaces a private field.
+/// Ratis 3.3 asks for its timeouts at each use, but has no call that changes them. So this object replaces a private field.
 final class ElectionTimeouts implements DivisionProperties {
     private final DivisionProperties usual;
     private final DivisionInfo info;

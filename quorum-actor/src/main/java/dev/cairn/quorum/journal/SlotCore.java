@@ -117,7 +117,7 @@ final class SlotCore {
         return termFloor;
     }
 
-    /// A message proves only that the logs agree up to its own last entry. Ratis 3.3.0 takes "no previous entry" for entry 0.
+    /// A message proves only that the logs agree up to its own last entry. Ratis 3.3 takes "no previous entry" for entry 0.
     ///
     /// @param previousIndex -1 if the message names no previous entry
     static long provenCommitIndex(long leaderCommit, long previousIndex, int entries) {

@@ -96,6 +96,8 @@ final class SlotPeer {
         groupId = group.getGroupId();
         files = RaftFiles.of(settings);
         RaftAddresses.follow(RaftFiles.of(settings), RatisJournal.peers(settings.slots()));
+        // Only the labels say who votes before the log does. Ratis would prefer the voters of an earlier start, or refuse to start.
+        Files.deleteIfExists(files.group().resolve("current/raft-meta.bootstrap"));
         secret = settings.labels().secret();
         tls = settings.labels().wantTls() ? Optional.of(JournalTuning.tls(secret)) : Optional.empty();
         gate = new PeerGate(this, core);

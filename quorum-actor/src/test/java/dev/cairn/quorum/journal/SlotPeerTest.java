@@ -62,6 +62,7 @@ class SlotPeerTest {
             RaftPeer.newBuilder().setId("slot-" + slot.nr()).setAddress(new InetSocketAddress(slot.address(), slot.journalPort())).build()).toList());
     private final AtomicLong calls = new AtomicLong();
     private final CompletableFuture<Throwable> failed = new CompletableFuture<>();
+    private Journal.Settings settings;
     private SlotPeer peer;
     private Leader one, other;
 
@@ -121,7 +122,8 @@ class SlotPeerTest {
 
     @BeforeEach
     void start(@TempDir Path directory) throws Exception {
-        var settings = new Journal.Settings(directory, Journals.FSID, 0, SlotTable.of(slots), Duration.ofSeconds(10), new MemoryLabels(SlotTable.of(slots)));
+        settings = new Journal.Settings(directory, Journals.FSID, 0, SlotTable.of(slots), Duration.ofSeconds(10),
+                new MemoryLabels(SlotTable.of(slots)));
         peer = new SlotPeer(settings, group, new SlotCore(Optional.empty(), Optional.empty()), failed::complete);
         peer.start();
         one = new Leader("slot-1");
@@ -142,6 +144,17 @@ class SlotPeerTest {
 
     private RaftServer.Division division() throws Exception {
         return peer.server.getDivision(group.getGroupId());
+    }
+
+    @Test
+    void a_slot_that_has_heard_of_no_leader_takes_its_voters_from_each_start() throws Exception {
+        for (var voters : List.of(List.of(group.getPeer(SELF), group.getPeer(one.id)), List.<RaftPeer>of())) {
+            assertThat(peer.close(Duration.ofSeconds(60))).isTrue();
+            peer = new SlotPeer(settings, RaftGroup.valueOf(group.getGroupId(), voters), new SlotCore(Optional.empty(), Optional.empty()),
+                    failed::complete);
+            peer.start();
+            assertThat(peer.configuration().getCurrentPeers()).containsExactlyInAnyOrderElementsOf(voters);
+        }
     }
 
     @Test
