@@ -41,11 +41,17 @@ jobs:
         with:
           distribution: temurin
           java-version: '25'
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v5
+        with:
+          node-version: '26'
       # The tests mount as root, and run the launcher as other users, who cannot enter the runner's home.
       - name: Test
         run: |
           sudo cp -r . /srv/cairn
-          sudo env JAVA_HOME="$JAVA_HOME" /srv/cairn/test ${{ matrix.words }} --skips .ci/skips
+          sudo env PATH="$PATH" JAVA_HOME="$JAVA_HOME" /srv/cairn/test ${{ matrix.words }} --skips .ci/skips
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}
         with:
@@ -88,7 +94,7 @@ jobs:
       image: debian:13
       options: --privileged --init
     steps:
-      - run: apt-get update && apt-get install -y git openjdk-25-jdk-headless
+      - run: apt-get update && apt-get install -y curl git openjdk-25-jdk-headless
       - uses: actions/checkout@v5
         with:
           persist-credentials: false

@@ -182,7 +182,7 @@ start_cephfs() {
 
 start_ceiling() {
     mkdir "$at/ceiling"
-    g++ -O2 -std=c++17 -o "$work/fuseceil" "$here/fuseceil.cc" -lpthread
+    g++ -O2 -std=c++23 -o "$work/fuseceil" "$here/fuseceil.cc" -lpthread
     "$work/fuseceil" "$at/ceiling" >/dev/null 2>&1 &
     until mountpoint -q "$at/ceiling"; do kill -0 $!; sleep 0.1; done
     column ceiling "$at/ceiling"
@@ -215,8 +215,8 @@ node_pids() {
 trap '[ ! -d "$running" ] || stop; rm -rf --one-file-system "$work"' EXIT
 # timeout(1) sends its signal twice, and the second one would end the clean-up.
 trap 'trap "" TERM; exit 143' TERM
-cc -O2 -o "$work/fsbench" "$here/fsbench.c"
-cc -O2 -o "$work/views" "$here/views.c"
+cc -std=gnu23 -O2 -o "$work/fsbench" "$here/fsbench.c"
+cc -std=gnu23 -O2 -o "$work/views" "$here/views.c"
 
 for kind in "$@"; do
     shift

@@ -3,7 +3,7 @@
 set -u
 kind=${1:?ext4 or cairn} cairn=${CAIRN:-$(dirname "$0")/../../cairn} work=$(mktemp -d -p /var/tmp)
 mnt=$work/mnt; mkdir "$mnt" "$work/disk"; truncate -s "$size" "$work/image"; loop=$(losetup -f --show "$work/image")
-gcc -O2 -o "$work/harddisk" "$(dirname "$0")/harddisk.c" $(pkg-config --cflags --libs fuse3) || exit
+gcc -std=gnu23 -O2 -o "$work/harddisk" "$(dirname "$0")/harddisk.c" $(pkg-config --cflags --libs fuse3) || exit
 if [ "$kind" = ext4 ]; then
     mkfs.ext4 -q -E nodiscard,lazy_journal_init=1 "$loop"
     start() { mount -o noinit_itable,noatime "$loop" "$mnt"; }; stop() { umount "$mnt"; }

@@ -99,7 +99,7 @@ copy_by_nfs() { # MOUNT
 }
 
 read -ra fuse_flags < <(pkg-config --cflags --libs fuse3)
-gcc -O2 -o "$work/harddisk" "$here/harddisk.c" "${fuse_flags[@]}" || exit
+gcc -std=gnu23 -O2 -o "$work/harddisk" "$here/harddisk.c" "${fuse_flags[@]}" || exit
 trap remove_all EXIT
 for n in $(seq "$disks"); do
     truncate -s 40G "$work/image$n"

@@ -57,7 +57,7 @@ job() { # NAME COUNT COMMAND
     echo
 }
 
-gcc -O2 -o delay "$here/delay.c" || exit
+gcc -std=gnu23 -O2 -o delay "$here/delay.c" || exit
 echo 0 >one-way-us; ./delay fa$$ fb$$ one-way-us & link=$!
 sleep 1; logged join a $server; logged join b 10.99.0.2
 mkdir mnt tree

@@ -35,7 +35,8 @@ class Cluster:
         self.cleanup, self.disk_size = cleanup, disk_size
         self.work = Path(tempfile.mkdtemp())
         cleanup.callback(run, "rm", "-rf", "--one-file-system", self.work)
-        run("gcc", "-O2", "-o", self.work / "harddisk", HERE / "harddisk.c", *run("pkg-config", "--cflags", "--libs", "fuse3").split())
+        run("gcc", "-std=gnu23", "-O2", "-o", self.work / "harddisk", HERE / "harddisk.c",
+            *run("pkg-config", "--cflags", "--libs", "fuse3").split())
         self.loops = loops = [self.disk(nr) for nr in range(disks)]
         self.mounts = [self.work / f"mnt{nr}" for nr in range(machines)]
         for nr, mount in enumerate(self.mounts):

@@ -30,7 +30,7 @@ await_repair() {
 }
 
 read -ra fuse_flags < <(pkg-config --cflags --libs fuse3)
-gcc -O2 -o "$work/harddisk" "$(dirname "${BASH_SOURCE[0]}")/harddisk.c" "${fuse_flags[@]}" || exit
+gcc -std=gnu23 -O2 -o "$work/harddisk" "$(dirname "${BASH_SOURCE[0]}")/harddisk.c" "${fuse_flags[@]}" || exit
 trap remove_cluster EXIT
 # The last disk is a spare.
 for n in 0 1 2 3 4 5 6; do

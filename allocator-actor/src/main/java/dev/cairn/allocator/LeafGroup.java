@@ -11,6 +11,7 @@ import org.jspecify.annotations.NullMarked;
 /// each extent. The others are **packed** into one array, in [the stored form][ExtentSet#encoded]. That array is replaced and never
 /// changed, so a checkpoint shares it instead of copying it.
 @NullMarked
+@SuppressWarnings("ReferenceEquality") // The arrays are compared by identity, and PACKED is a sentinel.
 final class LeafGroup {
     /// Packing copies the whole group, and an open leaf takes five times the memory and is encoded for each checkpoint.
     private static final int OPEN_MAX = 4;

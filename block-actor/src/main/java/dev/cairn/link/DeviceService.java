@@ -201,10 +201,10 @@ public final class DeviceService implements LinkService {
         request.link().ended().thenRun(() -> sessions.remove(asked.getOpener(), session));
         served.gate.drain(call -> call.user().equals(user) && call.operation().changes()).thenCompose(_ -> admission.admits(mount.build()))
                 .whenComplete((admitted, error) -> {
-                    var unknown = "%s: the server does not know mount %016x (epoch %d)";
                     var reply = error != null ? failed(DeviceFailure.Kind.NOT_OPEN, "the mount is not let in yet: " + error.getMessage())
                             : admitted ? opened
-                            : failed(DeviceFailure.Kind.FENCED, unknown.formatted(served.gate.name(), user.rid(), user.epoch()));
+                            : failed(DeviceFailure.Kind.FENCED, "%s: the server does not know mount %016x (epoch %d)"
+                                    .formatted(served.gate.name(), user.rid(), user.epoch()));
                     if (reply.hasFailure()) {
                         sessions.remove(asked.getOpener(), session);
                     }

@@ -32,7 +32,7 @@ class IoSchedulerTest {
 
     private record Event(long atNanos, long nr, Runnable action) {}
 
-    private final PriorityQueue<Event> events = new PriorityQueue<>(Comparator.comparingLong(Event::atNanos).thenComparing(Event::nr));
+    private final PriorityQueue<Event> events = new PriorityQueue<>(Comparator.comparingLong(Event::atNanos).thenComparingLong(Event::nr));
     private final List<Program> programs = new ArrayList<>();
     private final Set<Long> dirtyTracks = new HashSet<>();
     private DeviceQueue queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);

@@ -14,6 +14,7 @@ import org.jspecify.annotations.NullMarked;
 
 /// The files that a gateway has on its machine. A package's file in /etc is set aside and comes back.
 @NullMarked
+@SuppressWarnings("InlineFormatString") // The templates are whole files.
 public final class HostFiles {
     public static final String SUPERVISOR_UNIT = "cairn-gateway.service";
     public static final String CTDB_UNIT = "cairn-gateway-ctdb.service";

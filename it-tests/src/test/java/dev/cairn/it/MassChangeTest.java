@@ -22,7 +22,6 @@ class MassChangeTest extends OnTwoMounts {
     private static final Duration LIMIT = Duration.ofMinutes(3);
     private static final int FILES = 200;
     private static final int FIRST_UID = 5000;
-    private static final String AS_USER = "setpriv --reuid=%d --regid=%1$d --clear-groups bash -euc '%s'";
 
     /// @param counted how many of its [#FILES] old files it destroys
     private record Workload(String name, int counted, String before, String script) {}
@@ -70,7 +69,8 @@ class MassChangeTest extends OnTwoMounts {
     /// Root deletes an old file in the end. A mount reports in order, so the alarm about that file follows all others.
     private Map<String, Long> run(List<Workload> workloads, List<Workload> chosen) throws IOException {
         for (var workload : chosen) {
-            shell("cd b/%s; %s".formatted(workload.name, AS_USER.formatted(uid(workloads, workload), workload.script)));
+            shell("cd b/%s; setpriv --reuid=%d --regid=%2$d --clear-groups bash -euc '%3$s'"
+                    .formatted(workload.name, uid(workloads, workload), workload.script));
         }
         shell("rm b/last/old/" + ++lastFile);
         Scratch.await(LIMIT, "the last alarm", () -> guard().getAlarmsList().stream().anyMatch(alarm -> alarm.getChanged().getUid() == 0));

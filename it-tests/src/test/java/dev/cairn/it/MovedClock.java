@@ -21,7 +21,7 @@ public final class MovedClock implements InstantSource {
 
     public MovedClock(Scratch scratch, Path store) throws IOException {
         var library = scratch.dir.resolve("moved-clock.so");
-        TestVolume.program(Duration.ofMinutes(2), "gcc", "moved-clock.c", "-shared", "-fPIC", "-o", library, "-ldl").orFail();
+        TestVolume.program(Duration.ofMinutes(2), "gcc", "moved-clock.c", "-std=gnu23", "-shared", "-fPIC", "-o", library, "-ldl").orFail();
         var file = scratch.file("moved-clock", 2 * Long.BYTES);
         try (var channel = FileChannel.open(file, READ, WRITE)) {
             aheadSeconds = channel.map(FileChannel.MapMode.READ_WRITE, 0, 2 * Long.BYTES, Arena.ofAuto());

@@ -54,7 +54,7 @@ class SlowJournalTest {
     private void start(OwnedCluster cluster) throws IOException {
         var library = cluster.scratch.dir.resolve("slow.so");
         var source = TestVolume.repositoryRoot().resolve("it-tests/src/test/resources/dev/cairn/it/slow-journal.c");
-        TestVolume.run(WITHIN, Map.of(), "gcc", "-shared", "-fPIC", "-o", library.toString(), source.toString()).orFail();
+        TestVolume.run(WITHIN, Map.of(), "gcc", "-std=gnu23", "-shared", "-fPIC", "-o", library.toString(), source.toString()).orFail();
         for (var name : List.of("a", "b", "c")) {
             var machine = cluster.machine(name, "127.0.0.1:" + Scratch.freePort(),
                     List.of("env", "LD_PRELOAD=" + library, "SLOW_JOURNAL=" + cluster.scratch.dir.resolve(name + ".millis")));

@@ -25,7 +25,8 @@ record VolatileDisk(Path device, long pid) {
         var model = scratch.dir.resolve("harddisk").toString();
         if (!Files.exists(Path.of(model))) {
             var source = TestVolume.repositoryRoot().resolve("it-tests/bench/harddisk.c").toString();
-            TestVolume.run(WITHIN, Map.of(), "gcc", "-O2", "-I" + FUSE_HEADER.getParent(), "-o", model, source, "-lfuse3").orFail();
+            TestVolume.run(WITHIN, Map.of(), "gcc", "-std=gnu23", "-O2", "-I" + FUSE_HEADER.getParent(), "-o", model, source, "-lfuse3")
+                    .orFail();
         }
         var mount = scratch.folder(name);
         TestVolume.run(WITHIN, variables, model, image.toString(), mount.toString()).orFail();

@@ -6,6 +6,7 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.util.Crc;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 
 /// Cuts a message that is larger than a frame of Pekko's remoting, which would drop it: a manifest or a merge job. Only the mounts of
@@ -30,7 +31,7 @@ public final class MessageParts {
             var part = MessagePart.newBuilder().setOffset(at).setBytes(whole.substring(at, end)).setLast(end == whole.size());
             parts.add(message.toBuilder().setPart(part.setCrc32C(checksum)).build());
         }
-        return parts;
+        return Collections.unmodifiableList(parts);
     }
 
     private static int checksum(ByteString bytes) {

@@ -11,6 +11,7 @@ import java.util.function.Function;
 
 /// An operation whose end a caller awaits, by [VolumeClient#perform]. The mount nearly always runs it on the caller's thread, inside
 /// `submit`; the wait then allocates nothing. The object can be used again after its end.
+@SuppressWarnings("ReferenceEquality") // ENDED is a sentinel.
 public class AwaitedOperation extends Operation {
     /// Another thread that is inside the mount runs this operation too, within microseconds. A wake-up across CPUs takes 70.
     private static final long SPIN_NANOS = Runtime.getRuntime().availableProcessors() > 1 ? 30_000 : 0;

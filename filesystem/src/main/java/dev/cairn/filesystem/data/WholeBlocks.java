@@ -19,6 +19,7 @@ import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import org.jspecify.annotations.NullMarked;
 
@@ -135,7 +136,7 @@ public record WholeBlocks(long fileBytes, List<Stretch> stretches, long nextBloc
             file.touched(now);
             Inodes.storeContents(tx, file);
         }
-        return given;
+        return Collections.unmodifiableList(given);
     }
 
     private Inode loadTarget(Tx tx, long ino, int uid) {

@@ -6,6 +6,7 @@ import dev.cairn.block.Throughput;
 import dev.cairn.filesystem.values.Sizes;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.NavigableMap;
 import java.util.TreeMap;
@@ -106,7 +107,7 @@ final class StreamPredictor {
             }
             found.add(entry.getValue());
         }
-        return found;
+        return Collections.unmodifiableList(found);
     }
 
     /// Hears of a read that no page cache has answered. Returns the pieces to fetch, each of which needs a [#release].

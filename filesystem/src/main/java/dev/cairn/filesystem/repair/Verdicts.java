@@ -11,6 +11,7 @@ import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -106,10 +107,10 @@ final class Verdicts {
             while (found.size() < LINKS_NAMED_MAX && names.next()) {
                 Optional.ofNullable(paths.of(names.key().second(), Entry.decode(ino, names.value(), -1).name())).ifPresent(found::add);
             }
-            return found;
+            return Collections.unmodifiableList(found);
         } catch (Errno.Failure _) {
             // A cycle that a later round cuts.
-            return found;
+            return Collections.unmodifiableList(found);
         }
     }
 }

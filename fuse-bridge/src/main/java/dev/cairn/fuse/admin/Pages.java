@@ -14,6 +14,7 @@ public final class Pages {
         return advance(next, reply) ? next.build() : null;
     }
 
+    @SuppressWarnings("RefactorSwitch") // Most cases return early.
     private static boolean advance(AdminRequest.Builder request, AdminReply reply) {
         switch (request.getBodyCase()) {
             case WALK_INODES -> {

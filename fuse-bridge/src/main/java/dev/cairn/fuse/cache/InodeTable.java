@@ -123,6 +123,7 @@ final class InodeTable {
         }
     }
 
+    @SuppressWarnings("MustBeClosedChecker") // The next resize closes the arena.
     private void resize(long newRows) {
         var old = memory;
         long oldRows = rows;

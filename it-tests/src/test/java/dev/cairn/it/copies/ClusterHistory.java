@@ -317,7 +317,7 @@ class ClusterHistory extends World {
         var evidence = new ArrayList<>(ownedDisks().stream().map(disk -> disk.evidence(disk.durable)).toList());
         var newest = disk(Collections.max(evidence,
                 Comparator.comparing(one -> one.replica().map(replica -> replica.state().eventNr()).orElse(0L))).uuid());
-        evidence.removeIf(one -> onlyMachine ? disk(one.uuid()) == newest : disk(one.uuid()).node == newest.node);
+        evidence.removeIf(one -> onlyMachine ? newest.equals(disk(one.uuid())) : newest.node.equals(disk(one.uuid()).node));
         recover(evidence, List.of());
     }
 

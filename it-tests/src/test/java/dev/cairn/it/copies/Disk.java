@@ -225,7 +225,7 @@ class Disk {
             revertedOpening = 0;
             history.count("disks reverted while running");
             oracle.blocks().forEach(block -> oracle.map.chunkAt(block.space(), block.nr()).copies().stream()
-                    .filter(copy -> oracle.disk(copy) == this && durable[Oracle.cell(copy, block.nr())] < 0)
+                    .filter(copy -> equals(oracle.disk(copy)) && durable[Oracle.cell(copy, block.nr())] < 0)
                     .forEach(copy -> met.put(Oracle.cell(copy, block.nr()), block)));
         }
     }

@@ -151,7 +151,7 @@ final class Faults {
         for (var block : history.oracle.files.stream().flatMap(List::stream).toList()) {
             for (var copy : history.oracle.fragments.counted(block)) {
                 int cell = Oracle.cell(copy, block.nr() + 1) - 1;
-                if (!copy.isFragment() && history.oracle.disk(copy) == disk && disk.erased == null && disk.cached[cell] == 0) {
+                if (!copy.isFragment() && disk.equals(history.oracle.disk(copy)) && disk.erased == null && disk.cached[cell] == 0) {
                     disk.cached[cell] = history.oracle.newStamp(0);
                     disk.durable[cell] = disk.cached[cell];
                 }
@@ -270,7 +270,7 @@ final class Faults {
     private void spoil(Disk disk, IntConsumer harm) {
         for (var block : history.oracle.blocks()) {
             for (var copy : history.oracle.map.chunkAt(block.space(), block.nr()).copies()) {
-                if (history.oracle.disk(copy) == disk && choice(2) == 0) {
+                if (disk.equals(history.oracle.disk(copy)) && choice(2) == 0) {
                     history.say(() -> "%s is spoilt in cell %d of %s".formatted(block, Oracle.cell(copy, block.nr()), disk));
                     harm.accept(Oracle.cell(copy, block.nr()));
                 }

@@ -196,7 +196,7 @@ final class Link implements DeviceAccess {
     }
 
     boolean isRemote() {
-        return disk.node != caller.node();
+        return !disk.node.equals(caller.node());
     }
 
     /// False for a call of a link that a later one has replaced.

@@ -38,6 +38,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 
 /// The real chunk layer of one mount, under scripted [Programs]. It takes no notice of its lease, so it goes on writing when it has been
@@ -279,7 +280,7 @@ final class Mount extends Link.Caller {
         checked.sending(transfer);
         if (transfer.ofJob && transfer.call.operation() instanceof DeviceOperation.Read) {
             lastSource = transfer.disk();
-            if (lastSource == shunnedSource) {
+            if (Objects.equals(lastSource, shunnedSource)) {
                 transfer.complete(new DeviceException("a sector cannot be read"));
             }
         }

@@ -299,7 +299,7 @@ final class Oracle {
     void checkPlace(Disk disk, long version, int cell, int stamp) {
         for (var chunk : version < placedInVersion ? chunks() : List.<Chunk>of()) {
             for (var copy : chunk.copies()) {
-                if (cell >= cell(copy, chunk.blocks().start()) && cell < cell(copy, chunk.blocks().end()) && disk(copy) == disk
+                if (cell >= cell(copy, chunk.blocks().start()) && cell < cell(copy, chunk.blocks().end()) && disk.equals(disk(copy))
                         && addresses.get(stamp - 1) + copy.shiftBytes() != (long) cell * CELL_BYTES) {
                     throw new Violation(Kind.OVERLAP, "a write under version %d lands on %s of %s".formatted(version, copy, chunk));
                 }

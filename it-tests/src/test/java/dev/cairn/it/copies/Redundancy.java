@@ -78,16 +78,18 @@ final class Redundancy {
 
     /// Whether nothing is lost if the disk gets these cells.
     boolean bears(Disk disk, int[] cells, Predicate<Disk> works) {
-        return blocks.stream().allMatch(block -> survives(block, copy -> fragments.disk(copy) == disk && !holds(cells, block, copy)))
+        return blocks.stream()
+                .allMatch(block -> survives(block, copy -> disk.equals(fragments.disk(copy)) && !holds(cells, block, copy)))
                 && Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream()).allMatch(chunk -> map.heldByAny(chunk.copies()
-                        .stream().filter(copy -> fragments.disk(copy) != disk && works.test(fragments.disk(copy)) && lasts(chunk, copy))
+                        .stream().filter(copy -> !disk.equals(fragments.disk(copy))
+                                && works.test(fragments.disk(copy)) && lasts(chunk, copy))
                         .toList(), chunk.blocks()).contains(chunk.blocks()));
     }
 
     void rot(Disk disk) {
         for (var block : blocks) {
             for (var copy : fragments.counted(block)) {
-                if (fragments.disk(copy) == disk && !world.oneIn(4) && survives(block, copy::equals)) {
+                if (disk.equals(fragments.disk(copy)) && !world.oneIn(4) && survives(block, copy::equals)) {
                     world.say(() -> "%s rots in %s".formatted(block, copy));
                     world.count("rotten copies");
                     disk.rot(Oracle.cell(copy, block.nr()) + world.random.nextInt(DATA_CELLS / copy.k()));

@@ -4,6 +4,7 @@ import dev.cairn.it.runner.Job.Kind;
 import dev.cairn.it.runner.Job.Part;
 import dev.cairn.it.runner.TestClass.SplitMethod;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -58,7 +59,7 @@ final class Plan {
         if (options.searches()) {
             plan.add(search(classes, options));
         }
-        return plan;
+        return Collections.unmodifiableList(plan);
     }
 
     /// The rolling upgrades from versions 0.1 to 0.6 run only by name, or in their turn within a budget.
@@ -97,7 +98,7 @@ final class Plan {
                 type.splitMethods().forEach(method -> jobs.add(job(type, method)));
             }
         }
-        return jobs;
+        return Collections.unmodifiableList(jobs);
     }
 
     private static Job job(TestClass type, String name, List<String> selectors, Part part) {

@@ -100,7 +100,8 @@ final class Accident {
         } else if (mishap == Mishap.REWRITTEN) {
             file.later = run.anyBytes(run.anyLength(1 << 16));
             Files.write(path, file.later);
-        } else if (mishap == Mishap.DELETED) {
+        }
+        if (mishap == Mishap.DELETED) {
             file.later = null;
             Run.unlink(path);
         }

@@ -180,7 +180,7 @@ final class CopySteps {
             machine.cairn("down", "--lazy", "--state", machine.state.dir()).orFail();
             machine.loseState();
         }
-        var latest = Collections.max(nodes.machines, Comparator.comparing(machine -> eventOfState(machine, disks.get(machine))));
+        var latest = Collections.max(nodes.machines, Comparator.comparingLong(machine -> eventOfState(machine, disks.get(machine))));
         run.note("on", latest.name);
         recoverOn(latest, Stream.concat(Stream.of("--accept-loss"), disks.get(latest).stream())).orFail();
         latest.found();

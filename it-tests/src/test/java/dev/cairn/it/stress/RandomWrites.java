@@ -169,7 +169,8 @@ public final class RandomWrites {
     private Call continueSegment(String name) {
         var ends = segmentEnds.computeIfAbsent(name, _ -> new ArrayList<>());
         ends.removeIf(end -> end > size(name));
-        int offset = ends.size() < SEGMENTS ? size(name) + random.nextInt(2 * BLOCK, 10 * BLOCK) : ends.remove(random.nextInt(SEGMENTS));
+        int offset = ends.size() < SEGMENTS ? size(name) + random.nextInt(2 * BLOCK, 10 * BLOCK)
+                : ends.remove(/* index */ random.nextInt(SEGMENTS));
         int length = random.nextInt(1, 2 * BLOCK);
         if (random.nextInt(8) > 0) {
             ends.add(offset + length);

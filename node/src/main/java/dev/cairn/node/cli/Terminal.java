@@ -26,6 +26,7 @@ final class Terminal extends PrintStream {
     }
 
     /// A script gets the very bytes of a name, also those that are not UTF-8.
+    @SuppressWarnings("AnnotateFormatMethod") // That annotation's library is not among Cairn's.
     static void print(PrintStream out, String format, Object... args) {
         if (out instanceof Terminal) {
             out.format(Locale.ROOT, format, args);
@@ -41,6 +42,7 @@ final class Terminal extends PrintStream {
     }
 
     @Override
+    @SuppressWarnings("AnnotateFormatMethod")
     public PrintStream format(String format, Object... args) {
         return format(Locale.ROOT, format, args);
     }

@@ -8,6 +8,7 @@ import dev.cairn.proto.CrashRecords;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -54,7 +55,7 @@ record Crashes(CrashRecords records) {
                     .formatted(all.size() < KEPT_MAX ? "" : "at least ", all.size(), last.when(), last.cause())));
         }
         Stream.concat(first, Stream.of(last)).distinct().map(Crashes::condition).forEach(found::add);
-        return found;
+        return Collections.unmodifiableList(found);
     }
 
     private static Condition condition(Crash crash) {

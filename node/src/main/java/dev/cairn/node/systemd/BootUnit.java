@@ -25,6 +25,7 @@ import java.util.stream.Collectors;
 /// They are whole files, because a clone has installed none that they could refer to.
 ///
 /// @param name without `.service`
+@SuppressWarnings("InlineFormatString") // The templates are whole files.
 public record BootUnit(StateDirectory state, String name) {
     private static final Path UNITS = Path.of("/etc/systemd/system");
     private static final Path NEEDRESTART = Path.of("/etc/needrestart/conf.d");

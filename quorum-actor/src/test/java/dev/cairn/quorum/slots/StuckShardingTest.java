@@ -82,7 +82,8 @@ class StuckShardingTest {
                 .orElseThrow().cluster();
         var former = leader.system();
         former.terminate();
-        var founder = Cluster.get(await().atMost(WITHIN).pollInterval(Duration.ofMillis(1)).until(leader::system, next -> next != former));
+        var founder = Cluster.get(await().atMost(WITHIN).pollInterval(Duration.ofMillis(1))
+                .until(leader::system, next -> !former.equals(next)));
         founder.manager().tell(Join.create(founder.selfMember().address()));
 
         await().atMost(WITHIN).until(() -> nodes.stream().map(node -> Cluster.get(node.cluster().system()).state())

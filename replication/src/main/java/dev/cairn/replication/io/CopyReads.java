@@ -12,6 +12,7 @@ import dev.cairn.replication.map.Code;
 import dev.cairn.replication.map.Copy;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.Future;
@@ -177,7 +178,7 @@ final class CopyReads implements AutoCloseable {
             }
             if (Integer.bitCount(indexes[copy.k()]) == copy.k()) {
                 taken.removeIf(other -> other.copy().k() != copy.k());
-                return taken;
+                return Collections.unmodifiableList(taken);
             }
         }
         return List.of();

@@ -37,7 +37,7 @@ final class OpenWrites {
         long reportNr;
         boolean resolved;
 
-        Batch(Key key) {
+        private Batch(Key key) {
             this.key = key;
             space = key.holders.getFirst().copy().space();
             version = key.version;

@@ -21,7 +21,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 class DropRuleTest {
     private static final Extent BLOCKS = new Extent(0, 64);
 
-    private enum Fate { STAYS, GOES, GIVEN_UP }
+    enum Fate { STAYS, GOES, GIVEN_UP }
 
     private final ChunkMap map = new ChunkMap();
 

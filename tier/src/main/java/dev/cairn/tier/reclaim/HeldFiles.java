@@ -11,6 +11,7 @@ import dev.cairn.tier.TierFile;
 import dev.cairn.tier.Volume;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.NullMarked;
@@ -62,7 +63,7 @@ public final class HeldFiles {
             warnings.add(Bytes.human(rotation.deferredBytes()) + " are released, and become free with the end of "
                     + names(rotation.awaited()));
         }
-        return warnings;
+        return Collections.unmodifiableList(warnings);
     }
 
     private static String names(List<SnapshotInfo> snapshots) {

@@ -112,7 +112,7 @@ public final class RestorePoints {
                         object.stored()));
             }
         });
-        found.sort(Comparator.comparing(Marker::moment).thenComparing(Marker::snapshotNr));
+        found.sort(Comparator.comparing(Marker::moment).thenComparingInt(Marker::snapshotNr));
         return found;
     }
 

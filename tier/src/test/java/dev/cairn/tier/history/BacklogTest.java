@@ -105,6 +105,10 @@ class BacklogTest {
 
     @Test
     void a_stopped_agent_shows_even_if_the_only_change_is_always_new() throws IOException {
+        stopAgentUntilAlarm();
+    }
+
+    private void stopAgentUntilAlarm() throws IOException {
         start("", false);
         volume.write("log");
         copyAfter(60);
@@ -118,7 +122,7 @@ class BacklogTest {
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void an_agent_that_starts_during_an_outage_does_not_end_the_alarm(boolean isAway) throws IOException {
-        a_stopped_agent_shows_even_if_the_only_change_is_always_new();
+        stopAgentUntilAlarm();
         store.away = isAway;
         store.refused = "packs/";
         for (int restart = 0; restart < 3; restart++) {

@@ -83,7 +83,7 @@ final class FeedVolume extends ModelVolume {
 
     private final MemoryVolume memory;
     private final Items items;
-    private final Map<SnapshotInfo, FeedVolume> frozen = new TreeMap<>(Comparator.comparing(SnapshotInfo::getNr));
+    private final Map<SnapshotInfo, FeedVolume> frozen = new TreeMap<>(Comparator.comparingInt(SnapshotInfo::getNr));
     private final Map<Long, Long> releasedVersions = new HashMap<>();
     private long committedSeq;
     private boolean dirty = true;

@@ -412,14 +412,14 @@ class ModelVolume implements Volume {
 
     @Override
     public boolean files(long afterSeq, long afterIno, Visitor<WalkInodesReply.Row> visitor) throws IOException {
-        return walk(live().stream().filter(file -> file.dataSeq > afterSeq).sorted(Comparator.comparing(file -> file.dataSeq))
+        return walk(live().stream().filter(file -> file.dataSeq > afterSeq).sorted(Comparator.comparingLong(file -> file.dataSeq))
                 .map(file -> WalkInodesReply.Row.newBuilder().setMajor(file.dataSeq).setIno(file.ino).build()), visitor);
     }
 
     @Override
     public void listed(Tier tier, XattrPosition after, Visitor<XattrPosition> visitor) throws IOException {
         var prefix = "cairn.hide.indx.here." + tier.name() + "." + tier.index() + ".";
-        var order = Comparator.comparing(XattrPosition::getMinor).thenComparing(XattrPosition::getIno);
+        var order = Comparator.comparingLong(XattrPosition::getMinor).thenComparingLong(XattrPosition::getIno);
         walk(live().stream().flatMap(file -> file.notes.keySet().stream().filter(note -> note.startsWith(prefix))
                 .map(note -> XattrPosition.newBuilder().setMinor(Long.parseLong(note.substring(prefix.length()))).setIno(file.ino).build()))
                 .filter(row -> order.compare(row, after) > 0).sorted(order), visitor);
@@ -429,7 +429,7 @@ class ModelVolume implements Volume {
     public boolean deleted(long afterSeq, long afterIno, Visitor<ListDeletedReply.Row> visitor) throws IOException {
         return walk(files.values().stream().filter(file -> file.deleted && !file.notes.isEmpty())
                 .filter(file -> file.metaSeq > afterSeq || (file.metaSeq == afterSeq && file.ino > afterIno))
-                .sorted(Comparator.comparing(file -> file.metaSeq)).map(file -> {
+                .sorted(Comparator.comparingLong(file -> file.metaSeq)).map(file -> {
                     var row = ListDeletedReply.Row.newBuilder().setSeq(file.metaSeq).setIno(file.ino).setDeletedSec(file.changedSeconds);
                     file.notes.forEach((name, value) ->
                             row.addNotesBuilder().setName(ByteString.copyFromUtf8(name)).setValue(ByteString.copyFromUtf8(value)));
@@ -451,7 +451,7 @@ class ModelVolume implements Volume {
     @Override
     public ListChangesReply changes(ListChanges question) {
         var reply = ListChangesReply.newBuilder().setManifest(seq).setNextSince(seq).setNextFrom(seq + 1);
-        files.values().stream().filter(file -> file.metaSeq >= question.getFrom()).sorted(Comparator.comparing(file -> file.metaSeq))
+        files.values().stream().filter(file -> file.metaSeq >= question.getFrom()).sorted(Comparator.comparingLong(file -> file.metaSeq))
                 .forEach(file -> reply.addRowsBuilder().setSeq(file.metaSeq).setIno(file.ino).setDir(file.deleted ? 0 : ROOT)
                         .setPath(ByteString.copyFromUtf8("f" + file.ino)));
         return reply.build();

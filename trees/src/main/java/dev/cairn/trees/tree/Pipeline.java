@@ -61,6 +61,7 @@ public final class Pipeline<T> implements Sequence<T>, AutoCloseable {
 
     /// Throws the producer's failure in its turn.
     @Override
+    @SuppressWarnings("ReferenceEquality") // The end is a sentinel.
     public @Nullable T next() throws IOException {
         try {
             var result = queue.take();

@@ -32,7 +32,7 @@ final class ClientCommand extends Cairn.Group {
                 + (client.getSuspendedSeconds() == 0 ? "" : "; it gets no new mount for " + client.getSuspendedSeconds() + " s");
     }
 
-    private abstract static class Order extends Cairn.Subcommand {
+    abstract static class Order extends Cairn.Subcommand {
         @Option(names = "--json", description = "Print JSON.")
         boolean json;
 

@@ -101,7 +101,8 @@ final class GuardDesk {
         stored.getAlarmsList().forEach(one -> report.addAlarms(one.toBuilder().clearChangedClockSeconds()));
         // The newest request is the news, and a long list of deletions must not hide the settings.
         stored.getLooseningsList().reversed().stream()
-                .sorted(Comparator.comparing(one -> one.getNr() == stored.getLastLooseningNr() ? 0 : one.getChange().getSettingValue()))
+                .sorted(Comparator.comparingInt(
+                        one -> one.getNr() == stored.getLastLooseningNr() ? 0 : one.getChange().getSettingValue()))
                 .limit(LISTED_LOOSENINGS_MAX).forEach(one -> report.addLoosenings(guard.shown(one, nowSeconds)));
         if (guard.isOn()) {
             report.addAllReturning(forecast.returning()).setGuardedSnapshots((int) state.snapshots().all().filter(one ->

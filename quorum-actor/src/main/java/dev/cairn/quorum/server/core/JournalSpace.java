@@ -7,6 +7,7 @@ import dev.cairn.quorum.journal.BlockPair;
 import dev.cairn.quorum.journal.DeviceLog;
 import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
@@ -126,7 +127,7 @@ public record JournalSpace(ServerState state, List<BlockPair> current) {
         for (int i = 0; i < pairs - 1; i++) {
             next.add(new BlockPair(used.get(i), used.get(pairs - 1 + i)));
         }
-        return next;
+        return Collections.unmodifiableList(next);
     }
 
     /// The two pairs at which generations begin, in turn.

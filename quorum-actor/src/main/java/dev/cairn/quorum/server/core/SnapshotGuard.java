@@ -279,15 +279,16 @@ final class SnapshotGuard {
     private void apply(DecisionDraft draft, GuardChange change) {
         var schedule = state.snapshots().schedule().toBuilder();
         var setting = change.getSetting();
-        if (setting == Setting.RELEASE) {
-            state.snapshots().named(change.getSnapshot()).ifPresent(snapshot -> holds.setHeldByOperator(draft, snapshot, false));
-            if (stored().getLooseningsCount() == 0) {
-                return;
+        switch (setting) {
+            case RELEASE -> {
+                state.snapshots().named(change.getSnapshot()).ifPresent(snapshot -> holds.setHeldByOperator(draft, snapshot, false));
+                if (stored().getLooseningsCount() == 0) {
+                    return;
+                }
             }
-        } else if (setting == Setting.PAUSE) {
-            schedule = change.getValue() == 0 ? schedule.clearPaused() : schedule.setPaused(true);
-        } else if (setting == Setting.HOURLY || setting == Setting.DAILY || setting == Setting.MONTHLY) {
-            setCount(schedule, change);
+            case PAUSE -> schedule = change.getValue() == 0 ? schedule.clearPaused() : schedule.setPaused(true);
+            case HOURLY, DAILY, MONTHLY -> setCount(schedule, change);
+            default -> {}
         }
         store(draft, schedule.build(), guard -> {
             drop(guard, other -> isSameSetting(other, change));

@@ -37,7 +37,7 @@ public final class JournalDevices implements JournalStore {
     @Override
     public TermJournal beginTerm(long fsid, AnswerLease lease) {
         failing = false;
-        return lease != AnswerLease.ALWAYS ? new SharedJournal(this, fsid, lease)
+        return !lease.equals(AnswerLease.ALWAYS) ? new SharedJournal(this, fsid, lease)
                 : new ExclusiveJournal(this, new OfTerm(devices.apply(Role.METADATA), devices.apply(Role.DATA)), fsid);
     }
 

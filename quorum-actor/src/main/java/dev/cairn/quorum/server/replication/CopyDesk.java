@@ -436,7 +436,7 @@ final class CopyDesk {
             }
         }
         if (!target.isFragment() || blocks.isEmpty()) {
-            return blocks;
+            return Collections.unmodifiableList(blocks);
         }
         var neighbours = new ExtentSet(all);
         var sectors = new ExtentSet();

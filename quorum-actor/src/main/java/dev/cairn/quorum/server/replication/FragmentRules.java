@@ -9,6 +9,7 @@ import dev.cairn.replication.map.ChunkMap;
 import dev.cairn.replication.map.Copy;
 import dev.cairn.replication.map.Losses;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import org.jspecify.annotations.NullMarked;
 
@@ -71,7 +72,7 @@ final class FragmentRules {
                 addRemnants(map, part, ofCode(fragment, part.copies()), free, remnants);
             }
         }
-        return remnants;
+        return Collections.unmodifiableList(remnants);
     }
 
     private static void addRemnants(ChunkMap map, Chunk part, List<Copy> own, ExtentSet free, List<CopyBlocks> remnants) {
