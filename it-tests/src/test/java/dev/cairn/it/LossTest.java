@@ -176,7 +176,12 @@ class LossTest extends OnTwoMounts {
         DebianTool.assumeInstalled("python3", "python3");
         for (var name : new String[] {"flock", "lockf", "ofd", "unlocked"}) synced(name, "0");
         var program = new ProcessBuilder("python3", "-uc", """
-                import errno, fcntl, os, struct, sys
+                import ctypes, errno, fcntl, os, struct, sys
+                libc = ctypes.CDLL(None, use_errno=True)
+                def copy_first_byte(source, target):
+                    first, second = (ctypes.byref(ctypes.c_int64(offset)) for offset in (0, 1))
+                    if libc.copy_file_range(source, first, target, second, ctypes.c_size_t(1), 0) < 0:
+                        raise OSError(ctypes.get_errno(), 'copy_file_range')
                 def outcome(call):
                     try:
                         call()
@@ -194,7 +199,7 @@ class LossTest extends OnTwoMounts {
                     other = os.open(name, os.O_RDWR)
                     calls = [lambda: os.pwrite(f, b'x', 0), lambda: os.fsync(f), lambda: os.pread(other, 1, 0) and os.pread(f, 1, 0),
                              lambda: os.ftruncate(f, 1), lambda: os.posix_fallocate(f, 0, 1), lambda: locks[name](f),
-                             lambda: os.copy_file_range(other, f, 1, 0, 1)]
+                             lambda: copy_first_byte(other, f)]
                     print(name, *sorted({outcome(call) for call in calls * 2}), 'then', outcome(lambda: os.close(f)),
                           outcome(lambda: (locks[name](other), os.pwrite(other, os.pread(other, 1, 0) + b'+', 0), os.fsync(other))))
                 """).directory(a.toFile()).redirectErrorStream(true).start();

@@ -16,9 +16,9 @@ import org.junit.jupiter.api.Timeout;
 class RemoteTruncateTest extends OnTwoMounts {
     /// sendfile(2) does not ask for the attributes first, so it always meets the race that read(2) meets rarely.
     private static final String PROGRAM = """
-            import os, sys
+            import ctypes, os, sys
             a, b = sys.argv[1:]
-            out, wrong = os.memfd_create('read'), []
+            out, wrong = ctypes.CDLL(None).memfd_create(b'read', 0), []
             for turn in range(24):
                 size = (100, 4096, 5000, 0)[turn % 4]
                 with open(f'{b}/f', 'wb') as f: f.write(b'x' * 300000)

@@ -104,7 +104,9 @@ def growing_mappings():
     assert page(3) == b"\0"
     os.posix_fallocate(here, 0, 5 * PAGE)
     assert page(4) == b"\0"
-    os.copy_file_range(here, here, PAGE, 0, 5 * PAGE)
+    # Portable builds of Python lack os.copy_file_range.
+    source, target = (ctypes.byref(ctypes.c_int64(offset)) for offset in (0, 5 * PAGE))
+    assert libc.copy_file_range(here, source, here, target, ctypes.c_size_t(PAGE), 0) == PAGE
     assert page(5) == b"x"
     os.write(os.open(A, os.O_WRONLY | os.O_APPEND), b"e")
     assert page(6) == b"e"

@@ -74,6 +74,7 @@ def writer(kind, top, step, results):
 
 def main():
     top, kind, step = sys.argv[1], sys.argv[2], int(sys.argv[3]) if len(sys.argv) > 3 else 128 << 20
+    multiprocessing.set_start_method("fork")
     results = multiprocessing.Queue()
     writers = [multiprocessing.Process(target=writer, args=(kind, top + "/" + name, step, results)) for name in "abcd"]
     for one in writers:

@@ -237,6 +237,7 @@ def main():
     # As the server's policy has them: a 16th of the data, a 32nd of the metadata.
     refills = total.f_blocks // 16, total.f_files // 32
     ballast()
+    multiprocessing.set_start_method("fork")
     results = multiprocessing.Queue()
     processes = [multiprocessing.Process(target=work, args=(nr, refills, results)) for nr in range(PROCESSES)]
     for process in processes:
