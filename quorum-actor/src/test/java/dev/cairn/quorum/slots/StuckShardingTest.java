@@ -83,7 +83,7 @@ class StuckShardingTest {
         var former = leader.system();
         former.terminate();
         var founder = Cluster.get(await().atMost(WITHIN).pollInterval(Duration.ofMillis(1))
-                .until(leader::system, next -> !former.equals(next)));
+                .until(leader::system, next -> !former.classicSystem().equals(next.classicSystem())));
         founder.manager().tell(Join.create(founder.selfMember().address()));
 
         await().atMost(WITHIN).until(() -> nodes.stream().map(node -> Cluster.get(node.cluster().system()).state())
@@ -111,8 +111,9 @@ class StuckShardingTest {
         node.stop(false);
     }
 
+    /// Typed systems of one name are equal, but classic ones are not.
     private List<Object> systems() {
-        return nodes.stream().<Object>map(node -> node.cluster().system()).toList();
+        return nodes.stream().<Object>map(node -> node.cluster().system().classicSystem()).toList();
     }
 
     private Member formerMember(int upNumber, MemberStatus status) {
