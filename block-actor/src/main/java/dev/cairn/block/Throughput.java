@@ -15,6 +15,8 @@ public final class Throughput {
     public static final long STALL_NANOS = Duration.ofSeconds(1).toNanos();
     /// The rate is a mean of several windows. A stall counts for no longer, so the rate recovers as quickly.
     private static final long MEMORY_NANOS = 4 * TARGET_DELAY_NANOS;
+    /// On a full link the second round trip's bytes wait in a queue, and the recall of a lock waits behind them.
+    private static final long LINK_QUEUE_NANOS_MAX = 2 * TARGET_DELAY_NANOS;
     /// No hard disk reads 1 GB/s, so a quicker read has come from the page cache, or from a device that needs no short queue.
     private static final long CACHED_BYTES_PER_NANO = 1;
 
@@ -38,6 +40,11 @@ public final class Throughput {
 
         long bytesIn(long nanos) {
             return (long) (bytes * (double) nanos / Math.max(busyNanos, (double) nanos));
+        }
+
+        /// Extends the rate to a time that is longer than the memory.
+        long projectedBytesIn(long nanos) {
+            return (long) (bytes * (double) nanos / Math.max(busyNanos, Math.min((double) nanos, memoryNanos)));
         }
     }
 
@@ -80,8 +87,8 @@ public final class Throughput {
 
     /// What has to be in flight to fill a link. One round trip only sustains the present rate, and the second lets it grow, as in BBR.
     public long fillBytes(long roundTripNanos) {
-        long movedBytes = roundTripNanos == 0 ? 0 : Math.max(steady.bytesIn(Math.min(2 * roundTripNanos, MEMORY_NANOS)),
-                2 * recent.bytesIn(roundTripNanos));
+        long nanos = roundTripNanos + Math.min(roundTripNanos, LINK_QUEUE_NANOS_MAX);
+        long movedBytes = roundTripNanos == 0 ? 0 : Math.max(steady.projectedBytesIn(nanos), 2 * recent.bytesIn(roundTripNanos));
         return Math.min(withNextCall(movedBytes), windowBytesMax);
     }
 

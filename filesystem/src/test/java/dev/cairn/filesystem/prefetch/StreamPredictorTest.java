@@ -31,6 +31,7 @@ class StreamPredictorTest {
     private long diskMibPerSecond = 150;
     private long linkMibPerSecond = 100_000;
     private long roundTripNanos;
+    private long kernelMib = KERNEL_MIB;
     private long linkBusyUntilNanos;
     private long nowNanos;
     private long fetchedBytes;
@@ -54,7 +55,7 @@ class StreamPredictorTest {
 
         void goOn() {
             while (done < end) {
-                if (asked < Math.min(end, done + KERNEL_MIB * MIB)) {
+                if (asked < Math.min(end, done + kernelMib * MIB)) {
                     ask(asked);
                     asked += PIECE;
                 } else if (arrived.contains(done)) {
@@ -130,6 +131,18 @@ class StreamPredictorTest {
         roundTripNanos = roundTripMillis * MILLISECOND;
 
         assertThat(readWhole(8192)).isGreaterThan(0.85 * mibPerSecond);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"30, 600", "100, 600", "30, 800"})
+    void a_client_without_disks_fills_a_link_to_another_continent(long mibPerSecond, long roundTripMillis) {
+        // Its read-ahead is 4 MiB, which the kernel does not keep under way all the time.
+        kernelMib = 3;
+        disks = 2;
+        linkMibPerSecond = mibPerSecond;
+        roundTripNanos = roundTripMillis * MILLISECOND;
+
+        assertThat(readWhole(8192)).isGreaterThan(0.9 * mibPerSecond);
     }
 
     @ParameterizedTest

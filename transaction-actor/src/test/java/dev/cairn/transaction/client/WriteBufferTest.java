@@ -127,6 +127,17 @@ class WriteBufferTest {
     }
 
     @ParameterizedTest
+    @CsvSource({"100, 300", "100, 400", "200, 600"})
+    void a_link_to_another_continent_is_filled_and_keeps_a_short_queue(int megabitsPerSecond, long roundTripMillis) {
+        nanosPerByte = 8e3 / megabitsPerSecond;
+        roundTripNanos = roundTripMillis * MILLISECOND;
+        stream(160 * MIB);
+
+        assertThat(stream(256 * MIB)).isGreaterThan(0.9);
+        assertThat(longestDrainNanos).isLessThan(240 * MILLISECOND + transferNanos(MIB));
+    }
+
+    @ParameterizedTest
     @CsvSource({"3, 15", "9, 15", "9, 50", "3, 150", "9, 250"})
     void a_stream_keeps_all_disks_busy_and_a_commit_waits_for_two_stripes_at_most(int pairCount, int megabytesPerSecond) {
         nanosPerByte = 0.05;
