@@ -133,7 +133,7 @@ class RefusalTest {
         refused(mount(meta, cut, ""), cut.toString(), "cut short");
         refused(mount(meta, data, ",colour=blue"), "colour");
         refused(mount(meta, data, ",ro,rw"), "ro and rw");
-        refused(mount(meta, data, ",quorum_slot_nr=0"), "quorum_slot_nr");
+        refused(mount(meta, data, ",quorum_slot_nr=1"), "quorum_slot_nr", "twice");
         refused(mount(meta, data, ",cache=lots"), "cache");
         refused(TestVolume.cairn("mount", "-o", "quorum_slot_nr=0", data.toString(), mount.toString()), "metadev_path");
         refused(TestVolume.cairn("mount", "-o", "quorum_slot_nr=3,metadev_path=" + meta + ",state=" + scratch.dir.resolve("state"),
