@@ -10,20 +10,24 @@ final class FrameReader extends ChannelInboundHandlerAdapter {
     private final ByteBuf header = Unpooled.buffer(Frame.BODY_AT, Frame.BODY_AT);
     private ByteBuf body;
     private int bodyMax;
+    private Runnable heard = () -> {};
 
     /// @param bodyMax of frames until [#admit]: who has not shown the secret yet does not get much memory
     FrameReader(int bodyMax) {
         this.bodyMax = bodyMax;
     }
 
-    void admit(int bytesMax) {
+    /// @param onBytes runs whenever bytes arrive, because a whole frame can take seconds on a slow or long link
+    void admit(int bytesMax, Runnable onBytes) {
         bodyMax = bytesMax;
+        heard = onBytes;
     }
 
     @Override
     public void channelRead(ChannelHandlerContext context, Object message) throws LinkException {
         var in = (ByteBuf) message;
         try {
+            if (in.isReadable()) heard.run();
             while (in.isReadable()) {
                 if (body == null) {
                     in.readBytes(header, Math.min(in.readableBytes(), header.writableBytes()));

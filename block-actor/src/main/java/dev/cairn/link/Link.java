@@ -251,12 +251,23 @@ public final class Link {
     /// Whether the other side still has this link for certain. It gives it up after some silence, and goes on over another link, perhaps to
     /// another node. What it had sent before may arrive much later: this process was paused, or the network was cut.
     boolean certain() {
-        return !ended.isDone() && System.nanoTime() - heardAt < settings.silence().toNanos() / 2;
+        return certainAt(System.nanoTime());
+    }
+
+    private boolean certainAt(long nowNanos) {
+        return !ended.isDone() && nowNanos - heardAt < settings.silence().toNanos() / 2;
+    }
+
+    /// Bytes have arrived. A gap before them ends the link, however long their frame has taken as a whole.
+    void heard() {
+        long nowNanos = System.nanoTime();
+        if (side == Secret.Side.SERVER && !quiet && !certainAt(nowNanos)) end("nothing has come for too long");
+        heardAt = nowNanos;
     }
 
     private void received(Frame frame) {
-        if (side == Secret.Side.SERVER && !quiet && !certain()) end("nothing has come for too long");
-        heardAt = System.nanoTime();
+        // This process may have been paused since the frame's bytes were read.
+        heard();
         if (settings.limits().isPresent()
                 && !settings.limits().get().frames().take(1 + frame.body().readableBytes() / ReaderLimits.FRAME_OVERHEAD_BYTES, heardAt))
             end("its client key sends too much");

@@ -174,8 +174,8 @@ final class Wire {
             step.send().ifPresent(answer -> say(context, answer));
             if (step.refused().isPresent()) fail(context, new LinkRefusedException(step.refused().get()));
             if (!step.met()) return;
-            frames.admit(settings.limits().isPresent() ? ReaderLimits.FRAME_BYTES_MAX : Frame.BODY_MAX);
             var link = new Link(context.channel(), settings, side, clientKeyId);
+            frames.admit(settings.limits().isPresent() ? ReaderLimits.FRAME_BYTES_MAX : Frame.BODY_MAX, link::heard);
             context.pipeline().replace(this, "link", link.new Handler());
             settings.keyring().admit(link, greeting.proved(), settings.limits().isPresent() ? ReaderLimits.LINKS_MAX : Integer.MAX_VALUE);
             met.complete(link);

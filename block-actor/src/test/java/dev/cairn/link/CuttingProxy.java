@@ -5,14 +5,18 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
-/// Stands between a client and a server on this machine, and cuts their connections.
+/// Stands between a client and a server on this machine, and cuts or slows their connections.
 final class CuttingProxy implements AutoCloseable {
+    static final int PIECE_BYTES = 16 << 10;
+
     private final ServerSocket listening;
     private final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
     private volatile int target;
+    private volatile Duration gap = Duration.ZERO;
 
     CuttingProxy(int target) throws IOException {
         this.target = target;
@@ -27,6 +31,11 @@ final class CuttingProxy implements AutoCloseable {
     /// New connections go there from now on.
     void aim(int port) {
         target = port;
+    }
+
+    /// From now on, each piece that a client sends takes this long. Replies stay fast.
+    void slow(Duration eachPiece) {
+        gap = eachPiece;
     }
 
     void cut() {
@@ -46,8 +55,8 @@ final class CuttingProxy implements AutoCloseable {
                 sockets.add(from);
                 var to = new Socket(InetAddress.getLoopbackAddress(), target);
                 sockets.add(to);
-                Thread.ofVirtual().start(() -> pump(from, to));
-                Thread.ofVirtual().start(() -> pump(to, from));
+                Thread.ofVirtual().start(() -> pump(from, to, true));
+                Thread.ofVirtual().start(() -> pump(to, from, false));
             } catch (IOException e) {
                 // Nobody listens there just now: the client finds its connection closed.
                 cut();
@@ -55,10 +64,14 @@ final class CuttingProxy implements AutoCloseable {
         }
     }
 
-    private void pump(Socket from, Socket to) {
+    private void pump(Socket from, Socket to, boolean fromClient) {
+        var piece = new byte[PIECE_BYTES];
         try {
-            from.getInputStream().transferTo(to.getOutputStream());
-        } catch (IOException e) {
+            for (int bytes; (bytes = from.getInputStream().read(piece)) >= 0; ) {
+                if (fromClient && gap.isPositive()) Thread.sleep(gap);
+                to.getOutputStream().write(piece, 0, bytes);
+            }
+        } catch (IOException | InterruptedException e) {
             // Cut.
         }
         close(from);

@@ -191,6 +191,38 @@ class LinkTest {
         assertThat(served).doesNotContain("late");
     }
 
+    /// A slow link needs seconds for a write of 1 MiB, and so does TCP's slow start at a long round trip.
+    @Test
+    void a_message_that_takes_longer_than_the_silence_to_arrive_is_served() throws Exception {
+        listen(0);
+        try (var network = new CuttingProxy(server.port())) {
+            var link = connectThrough(network);
+            network.slow(SILENCE.dividedBy(Frame.BULK_MAX / CuttingProxy.PIECE_BYTES));
+            var large = "x".repeat(Frame.BULK_MAX);
+            assertThat(ask(link, large)).isEqualTo("you said " + large);
+        }
+    }
+
+    @Test
+    void a_message_with_a_long_gap_inside_is_not_served() throws Exception {
+        listen(0);
+        try (var network = new CuttingProxy(server.port())) {
+            var link = connectThrough(network);
+            link.tell(SILENT, StringValue.of("early"));
+            var accepted = accepted();
+            // After half of the silence, the client may have given the link up.
+            network.slow(SILENCE.multipliedBy(6).dividedBy(10));
+            link.tell(SILENT, StringValue.of("x".repeat(CuttingProxy.PIECE_BYTES)));
+            accepted.ended().toCompletableFuture().get(20, TimeUnit.SECONDS);
+            assertThat(unanswered).isEmpty();
+        }
+    }
+
+    private Link connectThrough(CuttingProxy network) throws Exception {
+        client = LinkClient.start(settings(1, 1, SILENCE, services), List.of(network.address()));
+        return client.link().toCompletableFuture().get(20, TimeUnit.SECONDS);
+    }
+
     @Test
     void the_next_link_goes_to_the_addresses_that_count_by_then() throws Exception {
         listen(0);
