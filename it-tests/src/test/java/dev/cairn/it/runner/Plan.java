@@ -157,8 +157,7 @@ final class Plan {
             return WHOLE_SYSTEM + ".posix";
         }
         if (type.tags().contains(EMBEDDED) && !type.tags().contains(EXCLUSIVE)) {
-            // One job for all would come close to the time limit of a job.
-            return WHOLE_SYSTEM + "." + EMBEDDED + (type.simpleName().startsWith("Mirror") ? "-mirrors" : "");
+            return WHOLE_SYSTEM + "." + EMBEDDED + embeddedSuffix(type.simpleName());
         }
         boolean slow = type.tags().contains(SLOW);
         if (type.tags().contains(BACKGROUND)) {
@@ -168,6 +167,17 @@ final class Plan {
             return ownName(type);
         }
         return type.module() + (slow ? ".slow" : "");
+    }
+
+    /// One job for all embedded classes would exceed the time limit of a job on a busy machine.
+    private static String embeddedSuffix(String className) {
+        if (className.startsWith("Mirror")) {
+            return "-mirrors";
+        }
+        if (className.startsWith("MassChange")) {
+            return ".mass-change";
+        }
+        return className.startsWith("Snapshot") || className.startsWith("TakeBack") ? ".snapshots" : "";
     }
 
     private static Kind kind(TestClass type, List<SplitMethod> methods) {
