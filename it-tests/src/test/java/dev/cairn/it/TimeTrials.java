@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.awaitility.Awaitility;
 
@@ -175,7 +176,11 @@ final class TimeTrials {
             volume.await(Name.DEVICE_OUT);
             volume.run("snapshot restore --no-snapshot tuesday %s/film".formatted(volume.main.mount));
             Scratch.eventually(() -> volume.shell("grep -qa 'unread blocks has ended, and is incomplete' ../?.home/state/node.log"));
+            // After a pause of over a second, all periodic tasks are due at once, and find the nodes' own summaries old.
+            var pids = volume.machines().stream().map(machine -> String.valueOf(machine.pid())).collect(Collectors.joining(" "));
+            TestVolume.shell("kill -STOP %s; sleep 1.1".formatted(pids)).orFail();
             volume.clock.skip(Duration.ofMinutes(11));
+            TestVolume.shell("kill -CONT " + pids).orFail();
             volume.await(Name.UNCHECKED_BLOCKS);
         } finally {
             TestVolume.shell("blockdev --setrw " + volume.loop).orFail();

@@ -63,7 +63,7 @@ final class AutomaticScrubs {
     ///
     /// @param copies empty when the server has not answered lately
     void look(Optional<CopiesReport> copies, Scrubber scrubber) {
-        var nodes = summaries.all().stream().filter(NodeSummaries::isCurrent).toList();
+        var nodes = summaries.ofRunningNodes();
         var lately = summaries.all().stream().filter(node -> node.getAgeMillis() < GONE_AFTER.toMillis()).toList();
         scrubber.inheritFrom(copies.filter(_ -> System.nanoTime() - startedNanos > HEARD_WITHIN.toNanos())
                 .flatMap(report -> ScrubSchedule.goneNodes(summaries.nodeId(), lately, report)));

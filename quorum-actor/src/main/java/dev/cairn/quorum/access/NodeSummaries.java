@@ -106,6 +106,11 @@ public final class NodeSummaries {
         return entries.values().stream().map(this::aged).toList();
     }
 
+    /// The current summaries, and this node's own at any age. A node whose heartbeat is late must not take itself for gone.
+    public List<NodeSummary> ofRunningNodes() {
+        return all().stream().filter(node -> isCurrent(node) || (node.getNode().equals(nodeId) && !node.getStopped())).toList();
+    }
+
     /// The conditions of this node's last summary; empty before the first one.
     public synchronized Optional<List<ConditionReport>> ownConditions() {
         return Optional.ofNullable(entries.get(nodeId)).map(own -> own.summary.getConditionsList());

@@ -72,6 +72,16 @@ class NodeSummariesTest {
     }
 
     @Test
+    void after_a_pause_a_node_counts_only_itself_as_running() {
+        exchange(slot1, slot0, true);
+        assertThat(slot0.ofRunningNodes()).extracting(NodeSummary::getNode).containsExactly("slot0", "slot1");
+        nanos += Duration.ofSeconds(6).toNanos();
+        assertThat(slot0.ofRunningNodes()).extracting(NodeSummary::getNode).containsExactly("slot0");
+        slot0.publish(NodeSummary.newBuilder().setSlot(0).setStopped(true));
+        assertThat(slot0.ofRunningNodes()).isEmpty();
+    }
+
+    @Test
     void work_or_trouble_on_any_node_ends_the_rest() {
         var idle = NodeSummary.newBuilder().addMounts(MountReport.getDefaultInstance()).setIdle(true).build();
         for (var news : List.of(idle.toBuilder().setIdle(false), idle.toBuilder().setCommitRequest(1), idle.toBuilder().setStopping(true),
