@@ -28,11 +28,16 @@ class SharedAddressTest {
     private static final String RIGHTS = "nobody_gets_more_than_on_the_mount " + Long.getLong("cairn.seed", 1);
 
     @Test
-    void the_guide_sets_up_a_site_that_keeps_rights_and_revocations_and_undoes_it() throws IOException {
+    void the_guide_sets_up_a_site_that_outlasts_mistakes_and_undoes_it() throws IOException {
         run(WITH_S3, List.of("make_cluster b c", "refusals_change_nothing", "enable_all", "enter_once", "all_hosts_serve",
-                "secrets_stay_hidden", RIGHTS, "buckets_stay_private", "mistakes_on_a_host_move_nothing",
-                "hung_servers_are_replaced ping_pong mistakes_reach_no_server", "a_reload_changes_what_runs", "revocations_are_final",
+                "secrets_stay_hidden", "mistakes_on_a_host_move_nothing", "hung_servers_are_replaced ping_pong mistakes_reach_no_server",
                 "disable_all"));
+    }
+
+    @Test
+    void a_site_keeps_rights_and_revocations() throws IOException {
+        run(WITH_S3, List.of("make_cluster a b c", "follow a Enable", "enable_standbys", "enter_once", RIGHTS, "buckets_stay_private",
+                "a_reload_changes_what_runs", "revocations_are_final"));
     }
 
     @Test
