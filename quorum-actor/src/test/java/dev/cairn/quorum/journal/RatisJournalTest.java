@@ -106,7 +106,8 @@ class RatisJournalTest {
         for (int nr = 2; nr < 12; nr++) submit(slots[0], append(epoch, nr, 1, 1 << 20));
         var images = RaftFiles.of(directory(0), Journals.FSID).group().resolve("sm");
         await().atMost(Duration.ofSeconds(60)).until(() -> !SnapshotFile.list(images).isEmpty());
-        assertThat(SnapshotFile.list(images).getLast().path().toFile().length() >> 20).isEqualTo(20);
+        // A part that is sent again after a late answer is twice in the log, so the image may come a few parts before the last one.
+        assertThat(SnapshotFile.list(images).getLast().path().toFile().length() >> 20).isBetween(17L, 20L);
         start(2);
         await().atMost(Duration.ofSeconds(60)).until(() -> slots[2].state().image().equals(slots[0].state().image()));
     }
