@@ -8,10 +8,10 @@ import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ScrubFindings;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.awaitility.Awaitility;
 
 /// The [AdviceTrials] of conditions that take minutes to begin, or that outlast their cause. The nodes' clocks skip that time.
@@ -89,11 +89,20 @@ final class TimeTrials {
         var first = volume.kind == Kind.PAIR ? List.of(Name.SERVER_UNREACHABLE)
                 : List.of(Name.SERVER_UNREACHABLE, Name.SLOT_OUT, Name.SLOTS_MISSING);
         int failuresMax = 2 * volume.machines().size() + 1;
-        for (int failures = 0; failures < failuresMax && !volume.has(Name.SERVER_RESTARTING); failures++) {
-            var awaited = Stream.concat(Stream.of(Name.SERVER_TROUBLE), failures == 0 ? first.stream() : Stream.of()).toList();
-            whileImmutable(volume, journals, () -> awaited.forEach(volume::await));
+        int failures = 0;
+        while (failures < failuresMax && !volume.has(Name.SERVER_RESTARTING)) {
+            var awaited = new ArrayList<>(failures == 0 ? first : List.<Name>of());
+            whileImmutable(volume, journals, () -> {
+                // Slots that part without a journal cannot join again. No server is then left to fail, so the round does not count.
+                boolean hasServerFailed = volume.awaitUnless(Name.SERVER_TROUBLE, volume::haveSlotsParted);
+                awaited.forEach(volume::await);
+                if (hasServerFailed) {
+                    awaited.add(Name.SERVER_TROUBLE);
+                }
+            });
             volume.awaitEnd(awaited.toArray(Name[]::new));
             volume.shell("rm -f written; sync . || sync .");
+            failures += awaited.contains(Name.SERVER_TROUBLE) ? 1 : 0;
         }
         var lasting = volume.kind == Kind.PAIR ? List.of(Name.SERVER_RESTARTING, Name.DEVICE_ERROR) : List.of(Name.SERVER_RESTARTING);
         lasting.forEach(volume::await);

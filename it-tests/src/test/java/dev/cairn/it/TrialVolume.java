@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.it.OwnedCluster.Machine;
+import dev.cairn.node.cluster.RowStates.SlotState;
 import dev.cairn.node.config.Advice;
 import dev.cairn.node.status.Condition.Name;
 import java.io.IOException;
@@ -17,6 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -186,9 +188,19 @@ final class TrialVolume implements AutoCloseable {
         return attempt(words).orFail().out();
     }
 
-    private static List<Config> conditions(Machine machine) {
-        var status = ConfigFactory.parseString(
+    private static Config status(Machine machine) {
+        return ConfigFactory.parseString(
                 OnTwoMounts.cairn(machine.home, "status", "--json", "--state", machine.state.dir().toString()).out());
+    }
+
+    /// Whether a slot is outside the main machine's cluster.
+    boolean haveSlotsParted() {
+        return kind == Kind.CLUSTER && status(main).getConfigList("cluster.slots").stream()
+                .anyMatch(slot -> slot.getString("state").equals(SlotState.DOWN.text()));
+    }
+
+    private static List<Config> conditions(Machine machine) {
+        var status = status(machine);
         return Stream.of("conditions", "cluster.conditions").filter(status::hasPath)
                 .<Config>flatMap(key -> status.getConfigList(key).stream()).toList();
     }
@@ -221,6 +233,19 @@ final class TrialVolume implements AutoCloseable {
         System.out.println(name.text() + ": " + text);
         begun.add(name);
         return text.toString();
+    }
+
+    /// Waits for the condition, or until it can no longer begin. Returns whether it has begun.
+    boolean awaitUnless(Name name, BooleanSupplier isRuledOut) {
+        Scratch.eventually(() -> {
+            var all = names(conditions(main));
+            if (all.contains(name.text())) {
+                begun.add(name);
+            } else {
+                assertThat(isRuledOut.getAsBoolean()).as("%s is ruled out, because it is not among %s", name.text(), all).isTrue();
+            }
+        });
+        return begun.contains(name);
     }
 
     /// Runs the command of the advice that begins with these words, as it is printed.
