@@ -275,6 +275,8 @@ public final class MountCore {
                 // Other mounts take and return space without changing the manifest.
                 effects.tell(Signal.REPORT_OUTDATED);
                 limits.follow(reply.getLeaseRenewed().getLimitsNr());
+                // A mount that has stopped writing gets no further answer to a commit.
+                operations.slowDown.set(Math.min(operations.slowDown.percent(), reply.getLeaseRenewed().getSlowDownPercent()));
                 revocations.giveBackIdle(reply.getLeaseRenewed().getLocks());
             }
             case COMMITTED -> {

@@ -373,6 +373,24 @@ class MountCoreTest {
     }
 
     @Test
+    void a_mount_that_has_stopped_writing_learns_that_merging_has_caught_up() {
+        on(answer(commitWithFullVolume(), ServerReply.newBuilder()
+                .setCommitted(LogCommitted.newBuilder().setNextSeq(12).setSlowDownPercent(25))));
+        var shown = new ArrayList<Integer>();
+        for (int percent : List.of(60, 10, 0, 40)) {
+            nowNanos += 5 * SECOND;
+            var renewed = LeaseRenewed.newBuilder().setLeaseMillis(5000).setSlowDownPercent(percent);
+            for (var effect : on(new MountEvent.Tick())) {
+                if (effect instanceof MountEffect.Send(var request) && request.hasRenewLease()) {
+                    on(answer(request, ServerReply.newBuilder().setLeaseRenewed(renewed)));
+                }
+            }
+            shown.add(core.status(nowNanos).slowDownPercent());
+        }
+        assertThat(shown).containsExactly(25, 10, 0, 0);
+    }
+
+    @Test
     void operations_wait_from_the_end_of_the_lease_until_it_is_renewed() {
         nowNanos = 5 * SECOND;
         on(read("waits", false, _ -> {}));

@@ -26,7 +26,8 @@ import java.util.List;
 /// Registers mounts, and frees all that a mount has held when it is gone. [LeaseDesk] decides when a mount is given up.
 record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, FormatDesk formats, LeaseDesk leases,
         HandoverDesk handovers, NodeTable alive, ManifestNews manifest, LockDesk locks, HorizonDesk horizon, FileLockDesk fileLocks,
-        OpenFilesDesk openFiles, ArchiveDesk archive, FreeingDesk freeing, ChunkDesks chunks, MountAdmission admission) {
+        OpenFilesDesk openFiles, ArchiveDesk archive, FreeingDesk freeing, ChunkDesks chunks, MountAdmission admission,
+        MergeDesk merges) {
     // ---- coming
 
     void register(DecisionDraft draft, ServerRequest request, RegisterMount register, long nowNanos) {
@@ -137,7 +138,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
     ServerReply.Builder renewal(long nowNanos) {
         return ServerReply.newBuilder().setLeaseRenewed(LeaseRenewed.newBuilder().setLimitsNr(state.limits().setBy())
                 .setLeaseMillis(settings.lease().toMillis()).setLocks(settings.locks() / Math.max(1, state.mounts().size()))
-                .setClock(clock.now(nowNanos)));
+                .setClock(clock.now(nowNanos)).setSlowDownPercent(merges.slowDownPercent()));
     }
 
     MountFound.Builder find(DecisionDraft draft, FindMount find, long nowNanos) {

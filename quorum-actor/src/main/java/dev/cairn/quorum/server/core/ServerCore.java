@@ -131,7 +131,7 @@ public final class ServerCore {
         totals = new TotalsDesk(state);
         commits = new CommitDesk(state, validator, manifest, locks, horizon, freeing, merges, snapshots, timeOfDay);
         mounts = new MountDesk(state, settings, clock, formats, leases, handovers, nodes, manifest, locks, horizon, fileLocks, openFiles,
-                archive, freeing, chunks, new MountAdmission(state));
+                archive, freeing, chunks, new MountAdmission(state), merges);
         surveys = new ActivitySurveys(state, leases, formats, fileLocks);
         confirmations = new ConfirmationDesk(state, leases, handovers, nodes, mounts);
         readers = new ReaderDesk(state, leases, lockTable, fileLocks, openFiles, manifest, formats,
