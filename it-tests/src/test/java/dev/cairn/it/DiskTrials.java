@@ -120,10 +120,10 @@ final class DiskTrials {
         volume.awaitEnd(Name.JOURNAL_SLOW);
     }
 
-    /// A slow scrub keeps the schedule from starting another one. Half a year is more than the usual advice allows.
+    /// A slow scrub on each machine keeps the schedule from starting another one. Half a year is more than the usual advice allows.
     static void lateScrub(TrialVolume volume) {
         volume.shell("head -c 8M /dev/zero >long; sync long");
-        volume.run("scrub start --rate 1K DIR");
+        volume.scrubAt("1K");
         Scratch.eventually(() -> {
             volume.clock.advance(Duration.ofDays(180));
             assertThat(volume.has(Name.SCRUB_OVERDUE)).isTrue();
@@ -135,7 +135,7 @@ final class DiskTrials {
         volume.run("scrub stop DIR");
         volume.follow(advice, "scrub start");
         // The resumed scrub has kept this trial's low rate.
-        volume.run("scrub start --rate 1G DIR");
+        volume.scrubAt("1G");
         volume.awaitEnd(Name.SCRUB_OVERDUE);
         volume.shell("rm long");
     }

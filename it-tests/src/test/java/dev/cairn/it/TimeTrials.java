@@ -153,22 +153,18 @@ final class TimeTrials {
         client.cairn("down", client.mount).orFail();
     }
 
-    private static void scrubAt(TrialVolume volume, String rate) {
-        volume.machines().forEach(machine -> machine.cairn("scrub", "start", "--rate", rate, machine.mount).orFail());
-    }
-
     /// A machine that is gone has left a count of damaged places. The scrub that begins then is short, unless it is slowed down in time.
     static void inheritedDamage(TrialVolume volume) {
         volume.shell("dd if=/dev/zero of=long bs=1M count=100 conv=fsync");
         var findings = HexFormat.of().formatHex(ScrubFindings.newBuilder().setOtherPlaces(3).build().toByteArray());
         Awaitility.await().pollInSameThread().pollInterval(Duration.ofMillis(50)).atMost(Duration.ofMinutes(2)).untilAsserted(() -> {
             volume.shell("setfattr -n cairn.hide.findings.gone -v 0x%s .".formatted(findings));
-            scrubAt(volume, "1K");
+            volume.scrubAt("1K");
             assertThat(volume.has(Name.DAMAGE_UNLISTED)).isTrue();
         });
         assertThat(volume.await(Name.DAMAGE_UNLISTED)).contains("wait for the scrub");
         volume.shell("setfattr -x cairn.hide.findings.gone . || true");
-        scrubAt(volume, "1G");
+        volume.scrubAt("1G");
         volume.awaitEnd(Name.DAMAGE_UNLISTED);
         volume.shell("rm long");
     }

@@ -110,6 +110,11 @@ final class TrialVolume implements AutoCloseable {
         onAllMachines(Machine::up);
     }
 
+    /// Starts a scrub on each machine, or changes the rate of the one that runs there.
+    void scrubAt(String rate) {
+        machines().forEach(machine -> machine.cairn("scrub", "start", "--rate", rate, machine.mount).orFail());
+    }
+
     /// A blank disk.
     Path newDisk() throws IOException {
         images.add(cluster.scratch.file("disks/" + madeDisks++, DISK_BYTES));

@@ -63,12 +63,12 @@ final class AutomaticScrubs {
     ///
     /// @param copies empty when the server has not answered lately
     void look(Optional<CopiesReport> copies, Scrubber scrubber) {
-        var nodes = summaries.ofRunningNodes();
+        var nodes = summaries.all().stream().filter(NodeSummaries::isCurrent).toList();
         var lately = summaries.all().stream().filter(node -> node.getAgeMillis() < GONE_AFTER.toMillis()).toList();
         scrubber.inheritFrom(copies.filter(_ -> System.nanoTime() - startedNanos > HEARD_WITHIN.toNanos())
                 .flatMap(report -> ScrubSchedule.goneNodes(summaries.nodeId(), lately, report)));
         // A client that has just started has not heard of the machines with disks yet.
-        scrubber.checkBlocks(ScrubSchedule.checker(nodes).filter(first -> first.getNode().equals(summaries.nodeId())
+        scrubber.checkBlocks(ScrubSchedule.checker(summaries.ofRunningNodes()).filter(first -> first.getNode().equals(summaries.nodeId())
                 && (!ScrubSchedule.isClient(first) || System.nanoTime() - startedNanos > HEARD_WITHIN.toNanos())).isPresent(),
                 ScrubSchedule.hasOlderWriter(nodes));
         copies.ifPresent(report -> {
