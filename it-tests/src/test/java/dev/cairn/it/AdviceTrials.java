@@ -6,11 +6,12 @@ import static dev.cairn.it.TrialVolume.Kind.PAIR;
 
 import dev.cairn.it.TrialVolume.Kind;
 import dev.cairn.node.status.Condition.Name;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import java.util.stream.Stream;
 
-/// The trials that [ConditionAdviceTest] runs. Each list runs in its order, on a new volume of each kind.
+/// The trials that [ConditionAdviceTest] runs. Each list runs in its order, on a volume of each kind. A cluster is slow, so it is new for
+/// each list.
 ///
 /// A trial raises its conditions, follows their advice as `status` prints it, and sees them end. It leaves the volume mounted, with
 /// all machines running and with room for the next trial.
@@ -31,7 +32,9 @@ final class AdviceTrials {
             trial(EVERY_KIND, ArchiveTrials::lateTier, Name.TIER_BEHIND, Name.VERIFY_OVERDUE, Name.TIER_POINT_OVERDUE,
                     Name.TIER_UNPROTECTED, Name.HISTORY_EXPIRY),
             trial(EVERY_KIND, ArchiveTrials::unlockedHistory, Name.LOCKS_EXPIRING),
-            trial(EVERY_KIND, ArchiveTrials::brokenTier, Name.NO_AGENT, Name.COPY_DAMAGED, Name.TIER_TROUBLE, Name.TIER_MISSING),
+            trial(EVERY_KIND, ArchiveTrials::brokenTier, Name.NO_AGENT, Name.COPY_DAMAGED, Name.TIER_TROUBLE, Name.TIER_MISSING));
+
+    static final List<Trial> OF_CHANGES = List.of(
             trial(EVERY_KIND, ArchiveTrials::mirror, Name.MIRROR_BEHIND, Name.MIRROR_UNCOMPARED, Name.MIRROR_BROKEN),
             trial(EVERY_KIND, TimeTrials::manyCommits, Name.MERGE_BEHIND));
 
@@ -71,7 +74,9 @@ final class AdviceTrials {
             trial(WITH_DISKS, DiskTrials::smart, Name.DISK_DECAYING, Name.SMART_UNREADABLE, Name.RAID_SIGNATURE),
             trial(WITH_DISKS, DiskTrials::absentDisk, Name.COPIES_UNREACHABLE),
             trial(WITH_DISKS, DiskTrials::deadDisk, Name.DEVICE_ERROR, Name.DEVICE_OUT, Name.TOO_FEW_COPIES),
-            trial(WITH_DISKS, DiskTrials::fullNewDisk, Name.REPAIR_STALLED),
+            trial(WITH_DISKS, DiskTrials::fullNewDisk, Name.REPAIR_STALLED));
+
+    static final List<Trial> OF_DAMAGE = List.of(
             trial(EVERY_KIND, DiskTrials::rottenMetadata, Name.METADATA_DAMAGED),
             trial(Set.of(PAIR), DiskTrials::refusedRepair, Name.REPAIR_STALLED),
             trial(WITH_DISKS, DiskTrials::unreadableSector, Name.DATA_UNREADABLE),
@@ -101,9 +106,18 @@ final class AdviceTrials {
             trial(EVERY_KIND, AgeTrials::manyFreeExtents, Name.HEAP_LOW));
 
     static final List<Trial> ALL =
-            Stream.of(OF_FILES, OF_SPACE, OF_NODES, OF_SLOTS, OF_DISKS, OF_TIME, OF_AGE).flatMap(List::stream).toList();
+            inTurn(OF_FILES, OF_CHANGES, OF_SPACE, OF_NODES, OF_SLOTS, OF_DISKS, OF_DAMAGE, OF_TIME, OF_AGE);
 
     private AdviceTrials() {}
+
+    @SafeVarargs
+    static List<Trial> inTurn(List<Trial>... lists) {
+        var all = new ArrayList<Trial>();
+        for (var list : lists) {
+            all.addAll(list);
+        }
+        return all;
+    }
 
     private static Trial trial(Set<Kind> kinds, Steps steps, Name... conditions) {
         return new Trial(kinds, steps, List.of(conditions));

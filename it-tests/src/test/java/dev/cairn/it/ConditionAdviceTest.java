@@ -18,18 +18,24 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 class ConditionAdviceTest {
     @Test
     void files_on_a_pair() throws Exception {
-        run(AdviceTrials.OF_FILES, Kind.PAIR);
+        run(AdviceTrials.inTurn(AdviceTrials.OF_FILES, AdviceTrials.OF_CHANGES), Kind.PAIR);
     }
 
     @Test
     void files_on_own_disks() throws Exception {
-        run(AdviceTrials.OF_FILES, Kind.OWN_DISKS);
+        run(AdviceTrials.inTurn(AdviceTrials.OF_FILES, AdviceTrials.OF_CHANGES), Kind.OWN_DISKS);
     }
 
     @Test
     @Tag("cluster")
     void files_on_a_cluster() throws Exception {
         run(AdviceTrials.OF_FILES, Kind.CLUSTER);
+    }
+
+    @Test
+    @Tag("cluster")
+    void changes_on_a_cluster() throws Exception {
+        run(AdviceTrials.OF_CHANGES, Kind.CLUSTER);
     }
 
     @Test
@@ -72,18 +78,24 @@ class ConditionAdviceTest {
 
     @Test
     void disks_on_a_pair() throws Exception {
-        run(AdviceTrials.OF_DISKS, Kind.PAIR);
+        run(AdviceTrials.inTurn(AdviceTrials.OF_DISKS, AdviceTrials.OF_DAMAGE), Kind.PAIR);
     }
 
     @Test
     void disks_on_own_disks() throws Exception {
-        run(AdviceTrials.OF_DISKS, Kind.OWN_DISKS);
+        run(AdviceTrials.inTurn(AdviceTrials.OF_DISKS, AdviceTrials.OF_DAMAGE), Kind.OWN_DISKS);
     }
 
     @Test
     @Tag("cluster")
     void disks_on_a_cluster() throws Exception {
         run(AdviceTrials.OF_DISKS, Kind.CLUSTER);
+    }
+
+    @Test
+    @Tag("cluster")
+    void damage_on_a_cluster() throws Exception {
+        run(AdviceTrials.OF_DAMAGE, Kind.CLUSTER);
     }
 
     @Test

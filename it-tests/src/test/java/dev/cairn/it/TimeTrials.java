@@ -198,18 +198,22 @@ final class TimeTrials {
     /// Each commit changes attributes all over the tree, so each merge has to rewrite all of it. Each commit is just too large to be
     /// inline. A cluster's commits take longer, so its tree is larger.
     static void manyCommits(TrialVolume volume) throws IOException {
+        int files = volume.kind == Kind.CLUSTER ? 12_000 : 3000;
+        volume.shell("""
+                python3 -c '
+                import os
+                os.mkdir("notes")
+                for nr in range(%d):
+                    os.close(os.open(f"notes/{nr}", os.O_CREAT))
+                    os.setxattr(f"notes/{nr}", "user.note", os.urandom(3000))'""".formatted(files));
         var writer = volume.spawn("""
                 exec python3 -c '
                 import itertools, os
-                os.mkdir("a/notes")
                 top = os.open("a/notes", os.O_RDONLY)
-                for nr in range(%1$d):
-                    os.close(os.open(f"a/notes/{nr}", os.O_CREAT))
-                    os.setxattr(f"a/notes/{nr}", "user.note", os.urandom(3000))
                 for turn in itertools.count():
                     for nr in range(turn %% (%1$d // 15), %1$d, %1$d // 15):
                         os.setxattr(f"a/notes/{nr}", "user.note", os.urandom(3000))
-                    os.fsync(top)'""".formatted(volume.kind == Kind.CLUSTER ? 12_000 : 3000));
+                    os.fsync(top)'""".formatted(files));
         try {
             volume.await(Name.MERGE_BEHIND);
         } finally {
