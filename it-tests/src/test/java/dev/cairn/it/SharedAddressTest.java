@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Three hosts with systemd follow docs/guides/shared-address.md, and real clients use their address. A site is slow to set up, so each
-/// has several subjects. Between them, they try each row of the guide's table once, and the long form repeats each fault.
+/// has several subjects. With [GatewayPackageTest] they try each row of the guide's table once, and the long form repeats each fault.
 ///
 /// A trial has the fault, what the address must do, and the longest pauses in seconds: that of SMB and S3, and of NFS. The tests that
 /// limit a pause are exclusive.
@@ -24,34 +24,31 @@ import org.junit.jupiter.api.Test;
 @Tag("split")
 @Tag("cluster")
 class SharedAddressTest {
+    static final String RIGHTS = "nobody_gets_more_than_on_the_mount " + Long.getLong("cairn.seed", 1);
     private static final int REPEATS = GatewaysTest.LONG ? 3 : 1;
-    private static final String RIGHTS = "nobody_gets_more_than_on_the_mount " + Long.getLong("cairn.seed", 1);
+    private static final List<String> NEW_SITE = List.of("make_cluster a b c", "follow a Enable", "enable_standbys", "enter_once");
 
     @Test
     void the_guide_sets_up_a_site_that_outlasts_mistakes_and_undoes_it() throws IOException {
         run(WITH_S3, List.of("make_cluster b c", "refusals_change_nothing", "enable_all", "enter_once", "all_hosts_serve",
-                "secrets_stay_hidden", "mistakes_on_a_host_move_nothing", "hung_servers_are_replaced ping_pong mistakes_reach_no_server",
-                "disable_all"));
+                "secrets_stay_hidden", "mistakes_on_a_host_move_nothing", "disable_all"));
     }
 
     @Test
     void a_site_keeps_rights_and_revocations() throws IOException {
-        run(WITH_S3, List.of("make_cluster a b c", "follow a Enable", "enable_standbys", "enter_once", RIGHTS, "buckets_stay_private",
-                "a_reload_changes_what_runs", "revocations_are_final"));
+        run(WITH_S3, NEW_SITE, List.of(RIGHTS, "buckets_stay_private", "revocations_are_final"));
+    }
+
+    @Test
+    void hung_servers_are_replaced_and_a_reload_changes_what_runs() throws IOException {
+        run(WITH_S3, NEW_SITE,
+                List.of("add_members", "hung_servers_are_replaced ping_pong mistakes_reach_no_server", "a_reload_changes_what_runs"));
     }
 
     @Test
     @Tag("exclusive")
-    void the_package_runs_gateways_on_debian_13_that_outlast_faults() throws IOException {
-        DebianTool.assumeInstalled("mmdebstrap", "mmdebstrap");
-        DebianTool.assumeInstalled("asciidoctor", "asciidoctor");
-        run(WITHOUT_S3, List.of("use_debian_13", "make_cluster a b c", "start_single_gateway", "single_gateway_is_taken_over",
-                        "share_snapshots", RIGHTS, "start_writers"),
-                trials("is_moved moves 10 40", "other_loses_power stays 30 30", "blackout returns 180 180"),
-                inLongForm(trials("loses_power moves 30 60")),
-                List.of("stop_writers", "fill_volume", "start_writers empty", "trial loses_cable_briefly moves 30 60"),
-                inLongForm(List.of("trial loses_power moves 30 60", "stop_writers", "begin_rebuild", "start_writers",
-                        "trial loses_cable_briefly moves 30 60", "rebuild_runs")));
+    void gateways_outlast_a_killed_and_a_stalled_node() throws IOException {
+        run(WITH_S3, NEW_SITE, List.of("start_writers"), trials("loses_node moves 30 60", "stalls moves 30 60"));
     }
 
     /// One client is upgraded before the cluster, and the other one after it.
@@ -65,24 +62,23 @@ class SharedAddressTest {
 
     @Test
     @Tag("exclusive")
-    void the_gateways_of_version_0_9_are_upgraded_under_their_clients_and_outlast_faults() throws IOException {
-        run(WITH_S3, List.of("use_release %s %s".formatted(Release.V0_9.commit, Release.V0_9.launcher().getParent()),
-                        "make_cluster a b c", "follow a Enable", "enable_standbys", "enter_once", "start_writers", "upgrade_gateway c",
-                        "both_versions_change_secrets", "upgrade_gateway b", "upgrade_gateway a", "gateways_have_kept_everything"),
-                trials("loses_node moves 30 60", "stalls moves 30 60"),
+    void the_gateways_of_version_0_9_are_upgraded_under_their_clients() throws IOException {
+        run(WITH_S3, List.of("use_release %s %s".formatted(Release.V0_9.commit, Release.V0_9.launcher().getParent())), NEW_SITE,
+                List.of("start_writers", "upgrade_gateway c", "both_versions_change_secrets", "upgrade_gateway b", "upgrade_gateway a",
+                        "gateways_have_kept_everything"),
                 inLongForm(trials("all_restart stays 60 60", "loses_power moves 30 60", "loses_cable moves 30 60")));
     }
 
-    private static List<String> trials(String... trials) {
+    static List<String> trials(String... trials) {
         return Stream.of(trials).flatMap(trial -> Collections.nCopies(REPEATS, "upload_spans trial " + trial).stream()).toList();
     }
 
-    private static List<String> inLongForm(List<String> steps) {
+    static List<String> inLongForm(List<String> steps) {
         return GatewaysTest.LONG ? steps : List.of();
     }
 
     @SafeVarargs
-    private static void run(Protocols protocols, List<String>... parts) throws IOException {
+    static void run(Protocols protocols, List<String>... parts) throws IOException {
         BootTest.needsNamespaces();
         DebianTool.assumeThere("ctdb", "ctdb libnss-systemd");
         DebianTool.assumeThere("ethtool", "ethtool");

@@ -1,20 +1,8 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 # Steps of shared-address.sh for hosts with Debian 13. They boot with the distribution's own units, and install Cairn's package.
 
-# The first run fetches the root from this machine's Debian mirror.
-use_debian_13() {
-    local packages mirror
-    packages=systemd,iproute2,procps,curl,python3,$(sed -n 's/^    apt-get install //p' "$repository/docs/guides/shared-address.md" | tr ' ' ,)
-    BOOTSTRAPPED=~/.cache/cairn-tests/trixie-$(cksum <<<"$packages" | cut -d ' ' -f 1)
-    if [ ! -d "$BOOTSTRAPPED" ]; then
-        # shellcheck disable=SC2016
-        mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
-        : "${mirror:?apt knows no mirror of Debian: run apt-get update on a machine with Debian}"
-        mkdir -p "${BOOTSTRAPPED%/*}"
-        rm -rf --one-file-system "$BOOTSTRAPPED.new"
-        mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io --include="$packages" trixie "$BOOTSTRAPPED.new" "deb $mirror trixie main"
-        mv -T "$BOOTSTRAPPED.new" "$BOOTSTRAPPED"
-    fi
+use_debian_13() {    # ROOT: from debian-13-root.sh
+    BOOTSTRAPPED=$1
     package=${CAIRN_PACKAGE:-$("$repository/deploy/package" --old-runtime --out "$W/packages" deb)}
     # The hosts get no JDK.
     SHARED=("$here") installer=install_debian_package

@@ -3,15 +3,21 @@
 
 table() { in_network timeout 200 /usr/bin/python3 -B "$here/rights_table.py" "$@"; }
 
-nobody_gets_more_than_on_the_mount() {    # SEED
-    local member python="python3 -B ${here@Q}/rights_table.py" listing=$W/a/root/users
+add_members() {
+    local member
     for member in 'member1 2001 team,red:3001' 'member2 2002 team,red,blue:3002' 'member3 2003 team'; do
         # shellcheck disable=SC2086
-        set -- "$1" $member
-        on a "cairn gateway user add --uid $3 --groups $4 $2 /archive; smbpasswd -s -a $2" <<<$'secret\nsecret'
+        set -- $member
+        on a "cairn gateway user add --uid $2 --groups $3 $1 /archive; smbpasswd -s -a $1" <<<$'secret\nsecret'
     done
     on a 'cairn gateway user list --groups /archive' | grep -x red:x:3001:member1,member2
-    on a "chgrp team /archive/shared; chmod 2770 /archive/shared; cairn gateway user list --json /archive >/root/users
+    on a 'chgrp team /archive/shared; chmod 2770 /archive/shared'
+}
+
+nobody_gets_more_than_on_the_mount() {    # SEED
+    local python="python3 -B ${here@Q}/rights_table.py" listing=$W/a/root/users
+    add_members
+    on a "cairn gateway user list --json /archive >/root/users
         $python make /root/users $1; cairn snapshot create rights /archive
         $python probe_mount /root/users /archive .snapshots" >"$W/mount"
     table begin_team_work

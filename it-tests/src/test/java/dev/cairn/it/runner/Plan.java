@@ -26,6 +26,15 @@ final class Plan {
     /// These classes share one volume.
     private static final String POSIX = "dev.cairn.it.posix.";
     private static final Pattern OLD_ROLLING_UPGRADE = Pattern.compile("it-tests\\.RollingUpgradeTest\\.\\w+FromVersion0[1-6]\\D*");
+    /// A class belongs to the first part that matches the start of its name.
+    private static final List<EmbeddedPart> EMBEDDED_PARTS = List.of(
+            new EmbeddedPart("-mirrors.faults", Pattern.compile("Mirror(Failure|Healing|Mishaps)")),
+            new EmbeddedPart("-mirrors", Pattern.compile("Mirror")),
+            new EmbeddedPart(".mass-change", Pattern.compile("MassChange")),
+            new EmbeddedPart(".snapshots", Pattern.compile("Snapshot|TakeBack")),
+            new EmbeddedPart(".archive", Pattern.compile("Archive|Changes|Compare|Offline|Retention|Sweep|Tier|Undelete")));
+
+    private record EmbeddedPart(String suffix, Pattern classes) {}
 
     private Plan() {}
 
@@ -171,13 +180,8 @@ final class Plan {
 
     /// One job for all embedded classes would exceed the time limit of a job on a busy machine.
     private static String embeddedSuffix(String className) {
-        if (className.startsWith("Mirror")) {
-            return "-mirrors";
-        }
-        if (className.startsWith("MassChange")) {
-            return ".mass-change";
-        }
-        return className.startsWith("Snapshot") || className.startsWith("TakeBack") ? ".snapshots" : "";
+        return EMBEDDED_PARTS.stream().filter(part -> part.classes().matcher(className).lookingAt()).map(EmbeddedPart::suffix)
+                .findFirst().orElse("");
     }
 
     private static Kind kind(TestClass type, List<SplitMethod> methods) {
